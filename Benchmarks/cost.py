@@ -167,6 +167,9 @@ class Callgrind:
         self.run(TENON, "put", "ready", "yes", "--timeout", "300s")
         if self.is_spread:
             eventually(self.are_leaders_spread, 600, what="the leaders are spread", pause=2)
+        else:
+            # The pages of the table's index are read once, and then stay in the cache.
+            self.run(*self.bench(Load("get", 8, STORED_KEYS, 8)), "--rate", 100)
         self.run(*self.bench(Load("get", 1, WARM_KEYS, 8)), "--rate", 10)
         with control.open("r+b", buffering=0) as file:
             file.seek(16)

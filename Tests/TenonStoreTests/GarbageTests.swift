@@ -16,6 +16,8 @@ private final class AgingStore {
         configuration.memtableBytesMax = 64 << 10
         configuration.tableBytesMax = 64 << 10
         configuration.blockBytes = 2_000
+        // Scans pass each deleted key, as they do if values lie in between.
+        configuration.deadSpanKeysMin = .max
         configuration.levelZeroTablesToCompact = levelZeroTables
         rig = try StoreRig(SimulatedDisk(seed: 1), configuration)
     }

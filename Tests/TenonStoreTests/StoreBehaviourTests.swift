@@ -46,7 +46,7 @@ struct StoreBehaviourTests {
     @Test("a page ends at its items, at its bytes, and short after too many steps")
     func pages() throws {
         var configuration = StoreConfiguration.small
-        configuration.scanStepsMax = 100
+        (configuration.scanStepsMax, configuration.deadSpanKeysMin) = (100, .max)
         let rig = try StoreRig(SimulatedDisk(seed: 1), configuration)
         for step in 0..<100 {
             rig.store.put(.user(Bytes("key-\(100 + step)")), "0123456789", at: Timestamp(1))

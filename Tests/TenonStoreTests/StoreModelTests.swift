@@ -27,6 +27,10 @@ struct StoreModelTests {
             $0.levelZeroTablesSlow = 99
             $0.levelZeroTablesStall = 100
         },
+        Variant(name: "skips each deleted key") { $0.deadSpanKeysMin = 1 },
+        Variant(name: "skips deleted keys in short pages") {
+            ($0.deadSpanKeysMin, $0.scanStepsMax) = (1, 3)
+        },
         Variant(name: "short pages") {
             $0.scanStepsMax = 3
             $0.scanPinnedBytesMax = 0

@@ -163,6 +163,7 @@ package enum Mark: Int, CaseIterable, Sendable {
     case historyHeldForScan
     case storeReadRepeated
     case pageLoaded
+    case deadSpanSkipped
     case entriesArchived
     case archivedEntriesSent
     case archivedEntriesRepeated

@@ -32,7 +32,7 @@
             case .batchSkipsRules, .batchSharesOutcome: true
             case .sharedRoundIgnoresTerm, .formerLeaderStaysShared, .absentFollowerStaysShared: true
             case .timersIgnoreLoad: true
-            case .missingFilterDenies, .pagesBeforeUpgrade: true
+            case .missingFilterDenies, .pagesBeforeUpgrade, .deadSpanHidesWrite: true
             case .archiveUnchecked, .archiveOutlivesKey, .slowLineEndsSnapshots: true
             case .sideRequestsUnbounded, .sessionsUnshared, .locksUnshared, .refusedPartAwaited,
                 .memoryExcessIgnored, .fullDiskRefusesTransactions, .comparisonLosesHistory:
@@ -40,7 +40,8 @@
             case .admissionOff, .principalsShareQueue, .weightIgnored, .rateUndivided,
                 .remoteSizesIgnored, .snapshotsUnpaced:
                 true
-            case .passedEntriesRepeated, .relayTakesFullLink, .writesIgnoreLines: true
+            case .passedEntriesRepeated, .relayTakesFullLink, .writesIgnoreLines, .windowsStayWide:
+                true
             case .votersBeforeSurvival, .drainedMajorityStays, .residencyIgnored: true
             case .loadIgnoresPolicy, .hostsIgnored: true
             case .deadNodeKeepsVoters, .repairLowersSurvival, .repairIgnoresDanger: true

@@ -87,6 +87,8 @@ package enum PlantedFault: Sendable {
     case appliedIndexApartFromData
     /// A read takes a filter page that is not in memory for a filter without the key (Rule S9).
     case missingFilterDenies
+    /// Scans skip a span of deleted keys although one of them has a value again (Rule S13).
+    case deadSpanHidesWrite
     /// A store writes paged tables, although older nodes may still run (Rule U1).
     case pagesBeforeUpgrade
     /// A flush contains entries that the node's own log has not synced yet (Rule L5).
@@ -448,6 +450,8 @@ package enum PlantedFault: Sendable {
     case relayTakesFullLink
     /// A leader proposes all writes in their order, although its lines are full (Rule Q5).
     case writesIgnoreLines
+    /// A connection keeps a window of 16 KiB, however many others share its line (Rule Q5).
+    case windowsStayWide
     /// A node encrypts with a new key before the key is durable (Rule K1).
     case keyUsedBeforeSaved
     /// A node deletes an old key that a table still needs (Rule K2).

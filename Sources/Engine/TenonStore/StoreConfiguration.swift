@@ -46,6 +46,8 @@ package struct StoreConfiguration: Sendable, Hashable {
     package var scanStepsMax = 20_000
     /// Bytes of pinned blocks above which a page of a scan ends early: 0 to 1 GiB.
     package var scanPinnedBytesMax = 32 << 20
+    /// Number of consecutive deleted keys from which later scans skip them: 1 or more.
+    package var deadSpanKeysMin = 64
 
     package init() {}
 
@@ -70,6 +72,7 @@ package struct StoreConfiguration: Sendable, Hashable {
         try check("sliceBytes", sliceBytes, 1...64 << 20)
         try check("scanStepsMax", scanStepsMax, 1...10_000_000)
         try check("scanPinnedBytesMax", scanPinnedBytesMax, 0...1 << 30)
+        try check("deadSpanKeysMin", deadSpanKeysMin, 1...Int.max)
     }
 
     private func check(

@@ -72,9 +72,8 @@ package struct StoreKey: Hashable, Comparable, Sendable, CustomStringConvertible
     }
 
     /// Whether `array` is the prefixed form of a key or of the end of a range.
-    static func isPrefixedKey(_ array: [UInt8]) -> Bool {
-        guard let tag = array.first else { return false }
-        return KeySpaceTag(rawValue: tag) != nil && array.count <= boundBytesMax
+    static func isPrefixedKey(_ key: Span<UInt8>) -> Bool {
+        !key.isEmpty && KeySpaceTag(rawValue: key[0]) != nil && key.count <= boundBytesMax
     }
 }
 

@@ -163,16 +163,19 @@ struct Block: Sendable {
         var offset = lastRestart(before: key, version)
         var matched = 0
         while offset < entriesEnd {
+            var place = offset
+            if let (shared, rest, mark) = lengths(&place), shared > matched {
+                offset = place + 8 + rest + mark >> 1
+                continue
+            }
             guard let header = header(at: offset) else {
                 preconditionFailure("an entry at \(offset) of \(entriesEnd) that was checked")
             }
-            if header.shared <= matched {
-                matched = header.shared + matchCount(header.rest, key, from: header.shared)
-                if matched == key.count, matched == header.keyCount {
-                    if header.version <= version { return BlockEntry(header) }
-                } else if matched == key.count || isAbove(header, key, at: matched) {
-                    return nil
-                }
+            matched = header.shared + matchCount(header.rest, key, from: header.shared)
+            if matched == key.count, matched == header.keyCount {
+                if header.version <= version { return BlockEntry(header) }
+            } else if matched == key.count || isAbove(header, key, at: matched) {
+                return nil
             }
             offset = header.value.upperBound
         }
@@ -180,10 +183,11 @@ struct Block: Sendable {
     }
 
     /// The length of the prefix that `rest` shares with `key` from byte `start` on.
+    @inline(__always)
     private func matchCount(_ rest: Range<Int>, _ key: [UInt8], from start: Int) -> Int {
-        let limit = min(rest.count, key.count - start)
+        let (own, other) = (bytes.span.extracting(rest), key.span.extracting(droppingFirst: start))
         var count = 0
-        while count < limit, bytes[rest.lowerBound + count] == key[start + count] { count += 1 }
+        while count < own.count, count < other.count, own[count] == other[count] { count += 1 }
         return count
     }
 

@@ -7,9 +7,9 @@ package final class BlockCache {
     /// Maximum bytes of cached blocks.
     package private(set) var bytesMax: Int
     /// Number of lookups that found their block.
-    package private(set) var hits = 0
+    package var hits: Int { ring.hits }
     /// Number of lookups that did not find their block.
-    package private(set) var misses = 0
+    package var misses: Int { ring.misses }
 
     private var ring = BlockRing()
     private var storeCount: UInt32 = 0
@@ -39,11 +39,7 @@ package final class BlockCache {
     }
 
     /// Returns a block, and makes it the most recently used block.
-    func block(_ key: BlockKey) -> CachedBlock? {
-        let block = ring.use(key)
-        if block == nil { misses += 1 } else { hits += 1 }
-        return block
-    }
+    func block(_ key: BlockKey) -> CachedBlock? { ring.lookUp(key) }
 
     /// Returns a block, and changes nothing.
     func peek(_ key: BlockKey) -> CachedBlock? { ring[key] }
@@ -53,8 +49,8 @@ package final class BlockCache {
 
     /// Counts the results of ``peek(_:)``.
     func count(hits: Int, misses: Int) {
-        self.hits += hits
-        self.misses += misses
+        ring.hits += hits
+        ring.misses += misses
     }
 
     /// Adds a block, and evicts the least recently used blocks if the cache is full. Ignores a
@@ -85,6 +81,7 @@ private struct BlockRing {
     }
 
     private(set) var bytes = 0
+    var (hits, misses) = (0, 0)
     private var slots = [Slot(key: BlockKey(store: 0, block: 0, table: TableNumber(0)))]
     private var freeSlots: [Int] = []
     private var slotOfKey = BlockMap<Int32>()
@@ -96,11 +93,20 @@ private struct BlockRing {
 
     subscript(key: BlockKey) -> CachedBlock? { slotOfKey[key].flatMap { slots[Int($0)].block } }
 
-    mutating func use(_ key: BlockKey) -> CachedBlock? {
-        guard let slot = slotOfKey[key].map({ Int($0) }) else { return nil }
-        unlink(slot)
-        linkFirst(slot)
+    mutating func lookUp(_ key: BlockKey) -> CachedBlock? {
+        guard let slot = use(key) else {
+            misses += 1
+            return nil
+        }
+        hits += 1
         return slots[slot].block
+    }
+
+    /// Makes a block the first of the ring, and returns its slot.
+    mutating func use(_ key: BlockKey) -> Int? {
+        guard let slot = slotOfKey[key].map({ Int($0) }) else { return nil }
+        moveFirst(slot)
+        return slot
     }
 
     mutating func insert(_ key: BlockKey, _ block: CachedBlock, bytesMax: Int) {
@@ -110,9 +116,9 @@ private struct BlockRing {
         bytes += added
         let slot = freeSlots.popLast() ?? slots.count
         if slot == slots.count { slots.append(Slot(key: key)) }
-        slots[slot] = Slot(key: key, block: block)
+        slots[slot] = Slot(key: key, block: block, next: slot, previous: slot)
         slotOfKey.insert(key, Int32(slot))
-        linkFirst(slot)
+        moveFirst(slot)
     }
 
     mutating func shrink(to bytesMax: Int) {
@@ -131,12 +137,17 @@ private struct BlockRing {
         slots[slots[slot].next].previous = slots[slot].previous
     }
 
-    private mutating func linkFirst(_ slot: Int) {
-        let second = slots[0].next
-        slots[slot].next = second
-        slots[slot].previous = 0
-        slots[second].previous = slot
-        slots[0].next = slot
+    /// Moves a slot of the ring, or a new slot that is its own neighbour.
+    private mutating func moveFirst(_ slot: Int) {
+        var all = slots.mutableSpan
+        let (previous, next) = (all[slot].previous, all[slot].next)
+        all[previous].next = next
+        all[next].previous = previous
+        let second = all[0].next
+        all[slot].next = second
+        all[slot].previous = 0
+        all[second].previous = slot
+        all[0].next = slot
     }
 
     /// Checks the ring against the map and the byte count.

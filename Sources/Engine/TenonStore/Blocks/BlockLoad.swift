@@ -3,10 +3,10 @@ internal import TenonCore
 /// Runs the parts of a ``BlockRead``. It follows the pages of a table to the data blocks, so that a
 /// read needs one load for a table, and not three.
 struct BlockLoad {
-    private(set) var result = LoadedBlocks()
+    var result: LoadedBlocks { LoadedBlocks(blocks: loaded.elements) }
     /// The decompressed size of the ``result``.
     private(set) var bytes = 0
-    private var loaded = BlockMap<CachedBlock>()
+    private var loaded = BlockList()
 
     /// Reads a part. Blocks the thread.
     mutating func read(_ part: BlockRead.Part) throws(StoreError) {
@@ -77,8 +77,6 @@ struct BlockLoad {
     }
 
     private mutating func keep(_ block: CachedBlock, as key: BlockKey) {
-        guard loaded.insert(key, block) else { return }
-        result.blocks.append((key, block))
-        bytes += block.bytes
+        if loaded.insert(key, block) { bytes += block.bytes }
     }
 }

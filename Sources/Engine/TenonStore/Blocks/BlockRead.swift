@@ -96,5 +96,5 @@ package struct BlockRead: Sendable {
 
 /// The blocks that a ``BlockRead`` has loaded.
 package struct LoadedBlocks: Sendable {
-    var blocks: [(key: BlockKey, block: CachedBlock)] = []
+    var blocks: [BlockList.Element] = []
 }

@@ -77,9 +77,25 @@ struct MemorySupply: BlockSupply {
         guard !table.index.isResident else {
             return table.index.outline.firstBlock(atOrAfter: key, version)
         }
-        guard let section = table.index.section(atOrAfter: key, version) else {
-            return table.index.blockCount
+        return firstBlock(
+            atOrAfter: key, version, of: table, in: table.index.section(atOrAfter: key, version))
+    }
+
+    /// Does the same for a key that the filter of the section `claimed` has claimed.
+    mutating func firstBlock(
+        atOrAfter key: [UInt8], _ version: Timestamp, of table: Table, claimed: Int
+    ) -> Int? {
+        // Only a long history of the key continues in a later section.
+        guard !table.index.isResident, table.index.outline.reaches(claimed, key, version) else {
+            return firstBlock(atOrAfter: key, version, of: table)
         }
+        return firstBlock(atOrAfter: key, version, of: table, in: claimed)
+    }
+
+    private mutating func firstBlock(
+        atOrAfter key: [UInt8], _ version: Timestamp, of table: Table, in section: Int?
+    ) -> Int? {
+        guard let section else { return table.index.blockCount }
         guard let index = index(ofSection: section, of: table) else {
             need(BlockRead.Probe(key: key, version: version), in: section, of: table)
             return nil
@@ -94,21 +110,38 @@ struct MemorySupply: BlockSupply {
         return index?.lastKey(of: block)
     }
 
-    /// Whether the filter of `table` claims `key`, whose hash is `hash`. Returns nil if its page is
-    /// missing. The load then continues to the key's entry at `time`.
-    mutating func mayContain(
+    /// The answer of a table's filter.
+    enum Claim {
+        case denied
+        case claimed(section: Int)
+        /// The filter's page is missing.
+        case unknown
+    }
+
+    /// Asks the filter of `table` for `key`, whose hash is `hash`. The load of a missing page
+    /// continues to the key's entry at `time`.
+    mutating func claim(
         _ key: [UInt8], _ hash: UInt64, at time: Timestamp, in table: Table
-    ) -> Bool? {
-        if let answer = table.index.filter?.mayContain(hash) { return answer }
-        guard let section = table.index.filterSection(for: key) else { return false }
-        let page = BlockKey(filterOf: section, of: table, in: cache.store)
-        if case .filter(let filter)? = kept(page) { return filter.mayContain(hash) }
-        if decoded.pages < pagesMax, let filter = table.filterAtHand(of: section) {
-            keep(.filter(filter), as: page, pages: 1)
-            return filter.mayContain(hash)
+    ) -> Claim {
+        if let isClaimed = table.index.filter?.mayContain(hash) {
+            return isClaimed ? .claimed(section: 0) : .denied
+        }
+        guard let section = table.index.filterSection(for: key) else { return .denied }
+        if let filter = filter(ofSection: section, of: table) {
+            return filter.mayContain(hash) ? .claimed(section: section) : .denied
         }
         need(BlockRead.Probe(key: key, version: time, hash: hash), in: section, of: table)
-        return isPlanted(.missingFilterDenies) ? false : nil
+        return isPlanted(.missingFilterDenies) ? .denied : .unknown
+    }
+
+    private mutating func filter(ofSection section: Int, of table: Table) -> BloomFilter? {
+        let page = BlockKey(filterOf: section, of: table, in: cache.store)
+        if case .filter(let filter)? = kept(page) { return filter }
+        guard decoded.pages < pagesMax, let filter = table.filterAtHand(of: section) else {
+            return nil
+        }
+        keep(.filter(filter), as: page, pages: 1)
+        return filter
     }
 
     private mutating func index(ofSection section: Int, of table: Table) -> BlockIndex? {
@@ -124,6 +157,7 @@ struct MemorySupply: BlockSupply {
 
     @inline(__always)
     private func kept(_ key: BlockKey) -> CachedBlock? {
+        guard pinned.isKeeping else { return cache.block(key) }
         if let block = pinned.block(key) { return block }
         guard let block = cache.block(key) else { return nil }
         pinned.pin(key, block)

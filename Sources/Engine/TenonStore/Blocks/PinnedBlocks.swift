@@ -3,9 +3,9 @@
 /// Loaded blocks stay pinned, so a repeated read makes progress. Only the thread that uses the
 /// store uses this type.
 package final class PinnedBlocks {
-    private var blocks = BlockMap<CachedBlock>()
+    private var blocks = BlockList()
     /// Loaded blocks that the block cache has not received yet.
-    private var fresh: [(key: BlockKey, block: CachedBlock)] = []
+    private var fresh: [BlockList.Element] = []
     /// Bytes of pinned blocks.
     package private(set) var bytes = 0
     /// Number of loads so far. Each load doubles the readahead of a scan.
@@ -14,7 +14,8 @@ package final class PinnedBlocks {
     /// Number of data blocks, and of pages, that the event loop decoded for the owner.
     private(set) var decodedOnLoop = (blocks: 0, pages: 0)
 
-    private let isKeeping: Bool
+    /// Whether the object pins blocks.
+    let isKeeping: Bool
 
     /// - Parameter isKeeping: Whether the object pins blocks. Reads that have loaded nothing share
     ///   an object that pins none.
@@ -23,15 +24,13 @@ package final class PinnedBlocks {
     /// Pins the blocks that a ``BlockRead`` has loaded.
     package func add(_ loaded: LoadedBlocks) {
         rounds += 1
-        for (key, block) in loaded.blocks {
-            pin(key, block)
-            fresh.append((key, block))
-        }
+        for element in loaded.blocks { pin(element.key, element.block) }
+        if fresh.isEmpty { fresh = loaded.blocks } else { fresh += loaded.blocks }
     }
 
     /// Also pins all blocks of `other`.
     package func formUnion(_ other: PinnedBlocks) {
-        for (key, block) in other.blocks.elements { pin(key, block) }
+        for element in other.blocks.elements { pin(element.key, element.block) }
         fresh += other.fresh
         other.fresh = []
     }
@@ -47,17 +46,12 @@ package final class PinnedBlocks {
         decodedOnLoop.pages += pages
     }
 
-    func block(_ key: BlockKey) -> CachedBlock? { isKeeping ? blocks[key] : nil }
+    func block(_ key: BlockKey) -> CachedBlock? { blocks[key] }
 
     /// Adds the blocks that were loaded since the last call of this method to `cache`.
     func moveFresh(to cache: CacheAccess) {
-        guard !fresh.isEmpty else { return }
-        // The order decides which blocks the cache evicts, and so which blocks are read again. A
-        // fixed order makes simulations repeatable.
-        let inOrder = fresh.sorted { left, right in
-            (left.key.table.rawValue, left.key.block) < (right.key.table.rawValue, right.key.block)
-        }
-        for (key, block) in inOrder { cache.insert(key, block) }
-        fresh.removeAll()
+        guard isKeeping, !fresh.isEmpty else { return }
+        for element in fresh { cache.insert(element.key, element.block) }
+        fresh = []
     }
 }

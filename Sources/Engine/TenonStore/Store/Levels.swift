@@ -97,8 +97,10 @@ struct Levels: Sendable {
         for number in 1..<tables.count where !tables[number].isEmpty {
             let level = tables[number]
             let index = Levels.firstTable(endingAfter: key, in: level)
-            guard index < level.count, level[index].covers(key) else { continue }
-            guard body(level[index]) else { return }
+            guard index < level.count, case let table = level[index],
+                compareKeys(table.lower, key) <= 0
+            else { continue }
+            guard body(table) else { return }
         }
     }
 

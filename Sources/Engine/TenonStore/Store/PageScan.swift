@@ -18,6 +18,7 @@ struct PageScan {
     private var pageBytes = 0
     private(set) var steps = 0
     private(set) var skipped = SkippedGarbage()
+    private var dead = DeadRun()
 
     init(_ range: StoreRange, at time: Timestamp, of store: Store, blocks: PinnedBlocks) {
         self.range = range
@@ -55,6 +56,11 @@ struct PageScan {
             if checkVisible(merge.entry) {
                 guard makeRoom(for: key, merge.entry.valueCount) else { return end(before: key) }
                 page.rows.append(merge)
+            } else if let span = pass(dead: key) {
+                guard compareKeys(span.upper, upper) < 0 else { return .ready(page) }
+                steps += 1
+                merge.seek(to: span.upper, .newest)
+                continue
             }
             skip(key, &merge)
             if merge.state == .blocked { return needBlocks(key + [0], merge.supply) }
@@ -120,17 +126,44 @@ struct PageScan {
                 key = found
             }
             if isExhausted { return end(before: bound) }
+            var next = key
             switch store.lookUp(key, at: time, &supply) {
             case .needs: return needBlocks(bound, supply)
             case .ready(let found?):
                 guard makeRoom(for: key, found.bytes.count) else { return end(before: bound) }
                 page.rows.append(key, found)
             // The look-up does not tell the age of the deletion, so each missing key counts.
-            case .ready(nil): skipped.add(key)
+            case .ready(nil):
+                skipped.add(key)
+                next = pass(dead: key)?.lower ?? key
             }
             steps += PageScan.stepsPerKeyBackward + Store.extraSteps(for: key)
-            bound = key
+            guard compareKeys(lower, next) <= 0 else { return .ready(page) }
+            bound = next
         }
+    }
+
+    // MARK: Deleted keys
+
+    /// Notes a key without a value. Returns the span around it, if the scan may skip one.
+    private mutating func pass(dead key: [UInt8]) -> DeadSpans.Span? {
+        guard let span = store.deadSpans.span(around: key, at: time) else {
+            dead.add(key)
+            return nil
+        }
+        reached(.deadSpanSkipped)
+        dead.add(span)
+        return span
+    }
+
+    /// Tells the store of the deleted keys since the last value. A read of an older version cannot
+    /// know whether they have newer values.
+    @inline(__always)
+    mutating func endDeadRun() {
+        guard !dead.isEmpty else { return }
+        let newest = store.memtable.lastVersion
+        let span = dead.end(since: newest, keysMin: store.configuration.deadSpanKeysMin)
+        if let span, time >= newest { store.deadSpans.add(span) }
     }
 
     // MARK: The page
@@ -158,6 +191,7 @@ struct PageScan {
     /// Counts a row. Returns false if the page is full: the row then belongs to the next page.
     @inline(__always)
     private mutating func makeRoom(for key: [UInt8], _ valueCount: Int) -> Bool {
+        endDeadRun()
         let bytes = key.count - 1 + valueCount
         if page.rows.count == 0 {
             page.rows.reserve(range.itemsMax, keyBytes: key.count, valueBytes: valueCount)

@@ -12,13 +12,16 @@ extension Store {
         _ key: StoreKey, at time: Timestamp, blocks: PinnedBlocks
     ) -> StoreRead<StoredValue?> {
         checkReadTime(time)
-        let newest = newestUnflushed(key, hiddenAt: time)
-        if let newest, newest.version <= time {
-            guard !newest.isDeleted else { return .ready(nil) }
-            return .ready(StoredValue(bytes: newest.bytes, version: newest.version))
+        var hasNewer = false
+        if let newest = newestUnflushed(key, hiddenAt: time) {
+            hasNewer = newest.version > time
+            guard hasNewer || !newest.isDeleted else { return .ready(nil) }
+            if !hasNewer {
+                return .ready(StoredValue(bytes: newest.bytes, version: newest.version))
+            }
         }
         var supply = MemorySupply(pinned: blocks, cache: cache)
-        return withPrefixed(key) { lookUp($0, at: time, &supply, inMemtables: newest != nil) }
+        return withPrefixed(key) { lookUp($0, at: time, &supply, inMemtables: hasNewer) }
     }
 
     /// Calls `body` with the prefixed form of `key`, in memory that the next call reuses.
@@ -75,13 +78,11 @@ extension Store {
         var blocked: Table?
         levels.forEachTable(covering: key) { table in
             guard !search.passed.contains(table.number) else { return true }
-            guard let isClaimed = supply.mayContain(key, hash, at: time, in: table) else {
-                // Most filters deny the key, so the same load gets the filters of older tables.
-                blocked = blocked ?? table
-                return true
-            }
-            guard isClaimed else { return true }
-            switch Store.newestEntry(of: key, at: time, in: table, &supply) {
+            let claim = supply.claim(key, hash, at: time, in: table)
+            // Most filters deny the key, so the same load gets the filters of older tables.
+            if case .unknown = claim { blocked = blocked ?? table }
+            guard case .claimed(let section) = claim else { return true }
+            switch Store.newestEntry(of: key, at: time, in: table, section, &supply) {
             case .ready(let entry): found = entry
             case .needs:
                 blocked = blocked ?? table
@@ -100,9 +101,11 @@ extension Store {
     }
 
     private static func newestEntry(
-        of key: [UInt8], at time: Timestamp, in table: Table, _ supply: inout MemorySupply
+        of key: [UInt8], at time: Timestamp, in table: Table, _ section: Int,
+        _ supply: inout MemorySupply
     ) -> StoreRead<FoundEntry?> {
-        guard let index = supply.firstBlock(atOrAfter: key, time, of: table) else {
+        guard let index = supply.firstBlock(atOrAfter: key, time, of: table, claimed: section)
+        else {
             return .needs(supply.missing)
         }
         guard index < table.index.blockCount else { return .ready(nil) }

@@ -114,7 +114,7 @@ extension Store {
 
     /// Drops the writes in the memtables, because the snapshot contains or replaces them.
     private func beginAfterSnapshot() {
-        frozen = nil
+        (frozen, deadSpans) = (nil, DeadSpans())
         memtable = Memtable(after: levels.newestVersion, configuration)
         historyFloor = max(historyFloor, manifest.historyFloor)
     }

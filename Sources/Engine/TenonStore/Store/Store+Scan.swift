@@ -12,6 +12,7 @@ extension Store {
         checkReadTime(time)
         var scan = PageScan(range, at: time, of: self, blocks: blocks)
         defer {
+            scan.endDeadRun()
             counters.scanSteps += scan.steps
             garbage.note(scan.skipped)
         }

@@ -60,8 +60,8 @@ package struct StoreCounters: Hashable, Sendable {
 }
 
 extension Store {
-    /// Memory for the open tables and their samples, in bytes. - Complexity: O(1).
-    package var pinnedBytes: Int { levels.pinnedBytes + garbage.sampleBytes }
+    /// Memory for the open tables, their samples and the dead spans, in bytes. - Complexity: O(1).
+    package var pinnedBytes: Int { levels.pinnedBytes + garbage.sampleBytes + deadSpans.bytes }
 
     /// Size of all table files, in bytes. - Complexity: O(1).
     package var diskBytes: Int { levels.bytes }

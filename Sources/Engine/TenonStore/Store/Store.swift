@@ -40,8 +40,7 @@ package final class Store {
     /// The logic version in force, which limits the formats of new tables (Rule U1).
     package var logic = LogicVersion.first
 
-    /// Increases whenever a job changes the tables. Until then, a read whose blocks are pinned
-    /// needs no other blocks, whatever is written meanwhile.
+    /// Increases whenever a job changes the tables.
     package internal(set) var contentGeneration: UInt64 = 0
     /// Whether there may be tables that contain only keys of other tablets.
     var mayHaveForeignTables = false
@@ -52,6 +51,8 @@ package final class Store {
     var rekeying: Rekeying
     var picker = CompactionPicker()
     let garbage = GarbageCollector()
+    /// The deleted keys that scans skip.
+    var deadSpans = DeadSpans()
     /// The disk space for merges. A node gives the same object to all its stores.
     package var space = MergeSpace()
     /// Limits writes while the memtable is full and the previous memtable is not flushed yet.
@@ -109,6 +110,7 @@ package final class Store {
     /// twice at the same version, the later write wins.
     package func put(_ key: StoreKey, _ value: Bytes, at version: Timestamp) {
         counters.bytesTaken += key.bytes.count + value.count
+        noteValue(of: key)
         memtable.insert(key, value, at: version)
     }
 
@@ -121,7 +123,13 @@ package final class Store {
     /// already, but this key has none. A transaction over tablets writes this way (Rule S10).
     package func writeLate(_ key: StoreKey, _ value: Bytes?, at version: Timestamp) {
         counters.bytesTaken += key.bytes.count + (value?.count ?? 0)
+        if value != nil { noteValue(of: key) }
         memtable.insertLate(key, value, at: version)
+    }
+
+    @inline(__always)
+    private func noteValue(of key: StoreKey) {
+        if !deadSpans.isEmpty { withPrefixed(key) { deadSpans.noteValue(of: $0) } }
     }
 
     /// Deletes all versions below `version` of the keys from `lower` up to `upper`, not included.

@@ -9,7 +9,7 @@ internal import TenonCore
 ///     8       version of the last entry
 ///     4 + …   prefixed key of the last entry
 ///
-/// In memory, a block takes 24 bytes and its key. All keys lie in a single array.
+/// In memory, a block takes 32 bytes and its key. All keys lie in a single array.
 struct BlockIndex: Sendable {
     /// A block and its key begin at the ends of the previous block and key.
     private struct Row {
@@ -17,6 +17,8 @@ struct BlockIndex: Sendable {
         var version: Timestamp
         var keyEnd: UInt32
         var checksum: CRC32C
+        /// The eight bytes of the key behind the common prefix. They decide most comparisons.
+        var head: UInt64 = 0
     }
 
     /// The size of an encoded row without its key.
@@ -24,6 +26,8 @@ struct BlockIndex: Sendable {
 
     private var keys: [UInt8] = []
     private var rows: [Row] = []
+    /// The length of a prefix that all keys share.
+    private var prefixCount = 0
     /// The number and the position of the first block.
     private let (first, start): (Int, Int)
 
@@ -66,11 +70,12 @@ struct BlockIndex: Sendable {
     /// Adds a block, which must directly follow the last block.
     mutating func append(_ place: BlockPlace, lastKey: [UInt8], lastVersion: Timestamp) {
         precondition(place.offset == end, "a block at \(place.offset), not at \(end)")
+        precondition(prefixCount == 0, "a new key may lack the prefix of \(prefixCount) B")
         keys.append(contentsOf: lastKey)
         rows.append(
             Row(
                 end: end + place.bytes, version: lastVersion, keyEnd: UInt32(keys.count),
-                checksum: place.checksum))
+                checksum: place.checksum, head: BlockIndex.head(of: lastKey.span, from: 0)))
     }
 
     /// Reads an index. Checks that the data blocks are sorted, and lie without gaps from `start` on
@@ -80,23 +85,79 @@ struct BlockIndex: Sendable {
     ) throws(DecodingError) {
         self.init(first: first, at: start)
         let count = try reader.count("blocks", itemBytes: BlockIndex.rowBytes)
-        rows.reserveCapacity(count)
-        var key: [UInt8] = []
-        for row in 0..<count {
-            let place = try BlockPlace(from: &reader, fileBytes: fileBytes)
-            let version = try reader.identifier(Timestamp.self)
-            unsafe try reader.lengthPrefixedBytes("key", atMost: StoreKey.prefixedBytesMax)
-                .withUnsafeBytes { unsafe key.replaceTail(after: 0, with: $0) }
-            guard place.offset == end, StoreKey.isPrefixedKey(key) else {
-                throw .malformed("block \(row) at \(place.offset), not at \(end)")
+        // Each read beyond the cache pays for a page, so the keys are copied in a second pass.
+        var ahead = reader
+        var keyBytes = 0
+        rows = try Array(capacity: count) { rows throws(DecodingError) in
+            var end = start
+            for row in 0..<count {
+                let place = try BlockPlace(from: &ahead, fileBytes: fileBytes)
+                let version = try ahead.identifier(Timestamp.self)
+                keyBytes += try ahead.lengthPrefixedBytes("key", atMost: StoreKey.prefixedBytesMax)
+                    .count
+                guard place.offset == end, keyBytes <= Int(UInt32.max) else {
+                    throw .malformed("block \(row) at \(place.offset), not at \(end)")
+                }
+                end += place.bytes
+                rows.append(
+                    Row(
+                        end: end, version: version, keyEnd: UInt32(keyBytes),
+                        checksum: place.checksum))
             }
-            if row > 0, order(of: row - 1, to: key, version) >= 0 {
-                throw .malformed("block \(row) out of order")
-            }
-            append(place, lastKey: key, lastVersion: version)
         }
-        // The array has grown in steps, and may stay in memory for long.
-        if keys.capacity > keys.count + 64 { keys = keys.map(\.self) }
+        takeKeys(from: try reader.bytes(ahead.position - reader.position), keyBytes: keyBytes)
+        try checkKeys()
+    }
+
+    /// Copies the keys out of the encoded rows.
+    private mutating func takeKeys(from encoded: Bytes, keyBytes: Int) {
+        keys = [UInt8](repeating: 0, count: keyBytes)
+        let rows = rows
+        unsafe encoded.withUnsafeBytes { source in
+            unsafe keys.withUnsafeMutableBytes { target in
+                var start = 0
+                for row in rows.indices {
+                    let (end, skipped) = (Int(rows[row].keyEnd), (row + 1) * BlockIndex.rowBytes)
+                    let key = unsafe UnsafeRawBufferPointer(
+                        rebasing: source[(start + skipped)..<(end + skipped)])
+                    unsafe UnsafeMutableRawBufferPointer(rebasing: target[start..<end]).copyMemory(
+                        from: key)
+                    start = end
+                }
+            }
+        }
+    }
+
+    /// Checks the keys and their order, and finds their common prefix and their heads.
+    private mutating func checkKeys() throws(DecodingError) {
+        guard !rows.isEmpty else { return }
+        let keys = keys
+        let shared = zip(keys[keyRange(0)], keys[keyRange(rows.count - 1)]).prefix { $0 == $1 }
+        prefixCount = shared.count
+        for row in rows.indices {
+            let key = keys.span.extracting(keyRange(row))
+            guard StoreKey.isPrefixedKey(key),
+                row == 0
+                    || BlockIndex.order(
+                        of: row - 1, in: rows.span, keys.span, to: key, rows[row].version) < 0
+            else { throw .malformed("block \(row) has a wrong key, or is out of order") }
+            rows[row].head = BlockIndex.head(of: key, from: prefixCount)
+        }
+    }
+
+    /// The bytes of `key` from `start` on as a number that keeps their order. Zeros fill it up.
+    @inline(__always)
+    private static func head(of key: Span<UInt8>, from start: Int) -> UInt64 {
+        if start + 8 <= key.count {
+            return unsafe key.withUnsafeBytes {
+                unsafe $0.loadUnaligned(fromByteOffset: start, as: UInt64.self).bigEndian
+            }
+        }
+        var head: UInt64 = 0
+        for place in start..<start + 8 {
+            head = head << 8 | UInt64(place < key.count ? key[place] : 0)
+        }
+        return head
     }
 
     /// Writes the index of some of the blocks.
@@ -119,7 +180,22 @@ struct BlockIndex: Sendable {
     /// when there is none.
     /// - Complexity: O(log blocks).
     func firstBlock(atOrAfter key: [UInt8], _ version: Timestamp) -> Int {
-        firstBlock { order(of: $0, to: key, version) >= 0 }
+        let (rows, keys, key) = (rows.span, keys.span, key.span)
+        let order = BlockIndex.order(
+            keys.extracting(first: prefixCount), key.extracting(first: prefixCount))
+        guard order == 0 else { return order > 0 ? blocks.lowerBound : blocks.upperBound }
+        let head = BlockIndex.head(of: key, from: prefixCount)
+        return firstBlock {
+            rows[$0].head != head
+                ? rows[$0].head > head
+                : BlockIndex.order(of: $0, in: rows, keys, to: key, version) >= 0
+        }
+    }
+
+    /// Whether a block has an entry at or after (`key`, `version`).
+    func reaches(_ block: Int, _ key: [UInt8], _ version: Timestamp) -> Bool {
+        BlockIndex.order(
+            of: block - first, in: rows.span, keys.span, to: key.span, version) >= 0
     }
 
     @inline(__always)
@@ -134,16 +210,22 @@ struct BlockIndex: Sendable {
 
     /// Compares the last entry of a row with (`key`, `version`).
     @inline(__always)
-    private func order(of row: Int, to key: [UInt8], _ version: Timestamp) -> Int {
-        let range = keyRange(row)
-        let order = unsafe keys.withUnsafeBytes { all in
-            unsafe key.withUnsafeBytes { probe in
-                unsafe compareKeyBytes(UnsafeRawBufferPointer(rebasing: all[range]), probe)
-            }
-        }
+    private static func order(
+        of row: Int, in rows: Span<Row>, _ keys: Span<UInt8>, to key: Span<UInt8>,
+        _ version: Timestamp
+    ) -> Int {
+        let range = (row == 0 ? 0 : Int(rows[row - 1].keyEnd))..<Int(rows[row].keyEnd)
+        let order = order(keys.extracting(range), key)
         if order != 0 { return order }
         if rows[row].version == version { return 0 }
         return rows[row].version > version ? -1 : 1
+    }
+
+    @inline(__always)
+    private static func order(_ left: Span<UInt8>, _ right: Span<UInt8>) -> Int {
+        unsafe left.withUnsafeBytes { left in
+            unsafe right.withUnsafeBytes { unsafe compareKeyBytes(left, $0) }
+        }
     }
 
     private func keyRange(_ row: Int) -> Range<Int> {

@@ -21,7 +21,7 @@ struct Chronicle {
         (.tabletsRanSideBySide, .threads), (.tabletMerged, .merges), (.splitByLoad, .load),
         (.quotaRefused, .quotas), (.valueExpired, .lifetimes), (.staleReadServed, .staleReads),
         (.deadVoterReplaced, .repairs), (.heartbeatsShared, .sharedHeartbeats),
-        (.pageLoaded, .pages), (.archivedEntriesSent, .archive),
+        (.pageLoaded, .pages), (.deadSpanSkipped, .deadSpans), (.archivedEntriesSent, .archive),
     ]
 
     /// Takes a node's directory after each turn, so that no border is missed.

@@ -44,6 +44,8 @@ package enum Feature: String, Sendable, CaseIterable {
     case sharedHeartbeats = "shared-heartbeats"
     /// A read has waited for a page of an index or a filter.
     case pages
+    /// A scan skipped deleted keys.
+    case deadSpans = "dead-spans"
     /// A follower was sent entries from the archive.
     case archive
 

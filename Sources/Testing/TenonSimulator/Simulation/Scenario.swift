@@ -159,6 +159,7 @@ package struct Scenario: Sendable {
         options.store.levelBytesBase = options.store.memtableBytesMax * 4
         options.store.blockBytes = 256 << Int(draws.below(3))
         options.store.indexPageBytes = options.store.blockBytes / 4
+        options.store.deadSpanKeysMin = 1
         options.retainedLogBytes = 1 << Int(10 + draws.below(6))
         options.retention = .seconds(1 + Int(draws.below(10)))
         options.blockCacheBytes = 4 << Int(10 + draws.below(4))
