@@ -85,6 +85,68 @@ import Testing
         #expect(group.leader == 3)
     }
 
+    /// Returns a group that shares its heartbeats, after writes with gaps of 20 ms.
+    private func sharingGroup(writes: Int, isThrifty: Bool = true) throws -> TestGroup {
+        var group = try busyGroup(count: 0, isThrifty: isThrifty)
+        for _ in 0..<writes {
+            group.advance(by: .milliseconds(20))
+            try sharedWrite(&group)
+        }
+        return group
+    }
+
+    private func sharedWrite(_ group: inout TestGroup) throws {
+        let now = group.now
+        group[1].note(now: now)
+        group[1].share { _ in .shared(now) }
+        _ = try group.propose("x", at: 1)
+        group.collect()
+        group.replicas[0].completeWrite()
+        group.settle()
+    }
+
+    @Test(arguments: [true, false])
+    func `with shared heartbeats, a spare follower waits for the next tick`(isThrifty: Bool) throws
+    {
+        var group = try sharingGroup(writes: 60, isThrifty: isThrifty)
+        let appends = group.delivered.count { message in
+            if case .append = message.body { message.to == 3 } else { false }
+        }
+        #expect(isThrifty ? appends < 15 : appends == 60)
+        #expect(group.replica(1).state.count == 61)
+        group.advance(by: .milliseconds(200))
+        #expect(lag(of: 3, group) == 0)
+    }
+
+    @Test func `a late commit ends a long pause`() throws {
+        var group = try sharingGroup(writes: 6)
+        #expect(lag(of: 3, group) > 0)
+        group.isolated = [2]
+        let before = group.replica(1).state.count
+        try sharedWrite(&group)
+        #expect(group.replica(1).state.count == before)
+        group.advance(by: delay)
+        #expect(group.replica(1).state.count == before + 1)
+        try sharedWrite(&group)
+        #expect(group.replica(1).state.count == before + 2)
+    }
+
+    @Test func `a commit is late after four usual waits, within the bounds`() {
+        let bounds = TimeSpan.milliseconds(5)...TimeSpan.milliseconds(50)
+        for (usual, patience) in [(0, 5), (8, 32), (100, 50)] {
+            var (watch, now) = (CommitWatch(), Instant.zero)
+            for _ in 0..<100 {
+                watch.proposed(now: now)
+                now = now + .milliseconds(usual)
+                watch.committed(now: now, isComplete: true)
+            }
+            #expect(watch.deadline(within: bounds) == .distantFuture)
+            watch.proposed(now: now)
+            let wait = watch.deadline(within: bounds).since(now) + .microseconds(500)
+            #expect(wait.wholeMilliseconds == patience)
+        }
+    }
+
     @Test func `a distant follower is never left out`() throws {
         var group = try busyGroup()
         var trips = RoundTrips()

@@ -14,46 +14,54 @@ struct MembershipHistory: Sendable {
         var membership: Membership
     }
 
-    private(set) var elements: [Element]
+    private var earlier: [Element] = []
+    /// Each message needs this element. In the array, it would miss the processor's cache.
+    private var newest: Element { didSet { isPlain = newest.membership.isPlain } }
+    /// Whether the configuration in force has one set of voters, no learner and no witness.
+    private(set) var isPlain: Bool
 
     init(base: LogIndex, membership: Membership) {
-        elements = [Element(index: base, membership: membership)]
+        (newest, isPlain) = (Element(index: base, membership: membership), membership.isPlain)
     }
 
+    /// All configurations, oldest first.
+    var elements: [Element] { earlier + [newest] }
+    /// The oldest configuration.
+    var oldest: Element { earlier.first ?? newest }
     /// The configuration in force: the newest in the log, even if not committed.
-    var active: Membership { elements[elements.count - 1].membership }
+    var active: Membership { newest.membership }
     /// The index from which the configuration in force applies.
-    var activeIndex: LogIndex { elements[elements.count - 1].index }
-
-    /// Whether the configuration in force has one set of voters, no learner and no witness.
-    var isPlain: Bool {
-        !active.isJoint && active.learners.isEmpty && !active.incoming.contains { $0.isWitness }
-    }
+    var activeIndex: LogIndex { newest.index }
 
     mutating func append(_ membership: Membership, at index: LogIndex) {
         precondition(index > activeIndex, "configuration at \(index) after one at \(activeIndex)")
-        elements.append(Element(index: index, membership: membership))
+        earlier.append(newest)
+        newest = Element(index: index, membership: membership)
     }
 
     /// Removes the configurations at `index` and after it.
     /// - Returns: whether another configuration is in force now.
     mutating func truncate(from index: LogIndex) -> Bool {
-        let before = elements.count
-        while elements.count > 1, activeIndex >= index { elements.removeLast() }
-        return elements.count != before
+        let before = earlier.count
+        while activeIndex >= index, let previous = earlier.popLast() { newest = previous }
+        return earlier.count != before
     }
 
     /// Removes each configuration that a newer configuration replaced at or before `index`.
     mutating func trim(through index: LogIndex) {
-        while elements.count > 1, elements[1].index <= index { elements.removeFirst() }
+        while !earlier.isEmpty, (earlier.dropFirst().first ?? newest).index <= index {
+            earlier.removeFirst()
+        }
     }
 
     /// Returns the configuration in force at `index`, which must not be before the oldest element.
     func membership(at index: LogIndex) -> Membership {
-        var found = elements[0].membership
-        for element in elements.dropFirst() where element.index <= index {
-            found = element.membership
-        }
-        return found
+        activeIndex <= index ? active : (earlier.last { $0.index <= index } ?? oldest).membership
+    }
+}
+
+extension Membership {
+    fileprivate var isPlain: Bool {
+        !isJoint && learners.isEmpty && !incoming.contains { $0.isWitness }
     }
 }

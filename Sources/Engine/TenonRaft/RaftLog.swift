@@ -81,6 +81,8 @@ struct RaftLog: Sendable {
     func entries(from start: LogIndex, through end: LogIndex, bytesMax: Int) -> [Entry] {
         guard start <= end else { return [] }
         let first = offset(of: start)
+        // The copy of a slice is generic code, which costs twice as much for the usual entry.
+        if start == end { return [storage[first]] }
         let bound = offset(of: end) + 1
         var position = first
         var bytes = 0

@@ -172,10 +172,13 @@ extension Raft {
         }
     }
 
-    /// Whether this leader has entries that it has not sent to every follower.
+    /// Whether this leader has entries that it has not sent to every follower, apart from those
+    /// that wait for the end of a pause.
     package var hasUnsentEntries: Bool {
-        let last = log.lastIndex
-        return leadership.progress.indices.contains { leadership.progress[$0].next <= last }
+        let (last, isPaused) = (log.lastIndex, leadership.entryThrift.pauseEnd != nil)
+        return leadership.progress.indices.contains {
+            leadership.progress[$0].next <= last && !(isPaused && leadership.progress[$0].canWait)
+        }
     }
 
     /// The nodes of followers that lack entries only because their links are busy. Empty for an

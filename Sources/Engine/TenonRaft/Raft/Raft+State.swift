@@ -73,6 +73,7 @@ extension Raft {
         var lastRound: UInt64 = 0
         var reads = ReadQueue()
         var entryThrift = Thrift()
+        var commits = CommitWatch()
         var readThrift = Thrift()
         var sharing = Sharing()
         var transfer: Transfer?

@@ -42,7 +42,7 @@ extension Raft {
     /// The log is on stable storage through this index (Rule L4).
     package var durableIndex: LogIndex { writes.durable }
     /// The oldest configuration that this replica knows. New members start with this configuration.
-    package var oldestMembership: Membership { history.elements[0].membership }
+    package var oldestMembership: Membership { history.oldest.membership }
     /// The index of the configuration in force.
     package var membershipIndex: LogIndex { history.activeIndex }
     /// Payload bytes of the entries in memory.
@@ -57,7 +57,7 @@ extension Raft {
     /// Returns the configuration in force at `index`, for a flush record or a snapshot.
     /// - Precondition: `index` is not before the oldest known configuration.
     package func membership(at index: LogIndex) -> Membership {
-        let oldest = history.elements[0].index
+        let oldest = history.oldest.index
         precondition(index >= oldest, "configuration at \(index), known from \(oldest) on")
         return history.membership(at: index)
     }

@@ -6,6 +6,9 @@ internal import TenonCore
 /// append, and write them with one sync. If a member of the quorum is slow, a spare follower
 /// answers first and takes its place. No rule for quorums changes: the delay acts like a slower
 /// network.
+///
+/// With many groups, few entries of one group fall into this delay. So a group that shares its
+/// heartbeats (Rule C15) pauses until its next tick, unless a commit is late.
 extension Raft {
     /// The payload from which an entry is worth a message and a sync of its own.
     private static let bulkBytes = 32 << 10
@@ -19,18 +22,37 @@ extension Raft {
 
     // MARK: Entries
 
+    private var hasLongPauses: Bool { sharesHeartbeats && configuration.spareDelay > .zero }
+
+    /// The time at which a long pause ends, because the quorum has not answered.
+    private var lateCommit: Instant {
+        guard hasLongPauses else { return .distantFuture }
+        let least = configuration.spareDelay
+        return leadership.commits.deadline(within: least...max(least, ownInterval))
+    }
+
+    /// The time at which the spare followers need their entries; nil if they lack none.
+    var pauseEnd: Instant? { leadership.entryThrift.pauseEnd.map { min($0, lateCommit) } }
+
     mutating func countForThrift(_ kind: EntryKind, bytes: Int) {
-        leadership.entryThrift.count(now: clock, delay: configuration.spareDelay)
+        if hasLongPauses {
+            leadership.entryThrift.count(
+                now: clock, delay: tickInterval, streakMin: Thrift.longStreakMin)
+        } else {
+            leadership.entryThrift.count(now: clock, delay: configuration.spareDelay)
+        }
+        leadership.commits.proposed(now: clock)
         if kind != .commands || bytes >= Raft.bulkBytes { leadership.entryThrift.endStreak() }
     }
 
     /// Begins or continues a pause of the spare followers. Returns false if they get entries now.
     mutating func pauseSpareFollowers() -> Bool {
         let last = log.lastIndex
-        guard leadership.entryThrift.isDense, allowsThrift,
+        guard leadership.entryThrift.isDense, allowsThrift, clock < lateCommit,
             leadership.progress.contains(where: { $0.canWait && $0.next <= last })
         else { return false }
-        return leadership.entryThrift.pause(now: clock, delay: configuration.spareDelay)
+        let latest = hasLongPauses ? leadership.tickDeadline : clock + configuration.spareDelay
+        return leadership.entryThrift.pause(now: clock, until: latest)
     }
 
     /// Whether the follower has every entry on disk or in flight, except those of a pause.
@@ -41,6 +63,7 @@ extension Raft {
 
     /// Notes which followers the last commit did not need.
     mutating func noteSpareFollowers() {
+        leadership.commits.committed(now: clock, isComplete: commit == log.lastIndex)
         for position in leadership.progress.indices {
             leadership.progress[position].isSpare = leadership.progress[position].match < commit
         }
@@ -60,7 +83,8 @@ extension Raft {
         if sharesHeartbeats { return startSharedRound(hasSpare: delay > .zero && allowsThrift) }
         leadership.readThrift.count(now: clock, delay: delay)
         let isThrifty =
-            leadership.readThrift.pause(now: clock, delay: delay) && allowsThrift && !usesLeases
+            leadership.readThrift.pause(now: clock, until: clock + delay) && allowsThrift
+            && !usesLeases
         broadcastHeartbeat(omittingSpare: isThrifty)
         // If this round finds no quorum, a round with all followers comes soon.
         if isThrifty { leadership.heartbeatDeadline = clock + delay }

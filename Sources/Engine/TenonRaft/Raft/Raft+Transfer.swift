@@ -129,7 +129,7 @@ extension Raft {
     // MARK: Time
 
     mutating func tickAsLeader() {
-        if let end = leadership.entryThrift.pauseEnd, clock >= end {
+        if let pauseEnd, clock >= pauseEnd {
             replicate()
             if clock < nextDeadline { return }
         }

@@ -253,7 +253,7 @@ extension Raft {
         if role == .leader {
             own = isResting ? heartbeatDue : min(heartbeatDue, leadership.tickDeadline)
         }
-        if let end = leadership.entryThrift.pauseEnd { own = min(own, end) }
+        if let pauseEnd { own = min(own, pauseEnd) }
         return min(own, following.batches.first?.deadline ?? .distantFuture)
     }
 

@@ -195,11 +195,8 @@ package final class TabletTable {
         for _ in 0..<TabletTable.duePerTurnMax {
             guard let tablet = timers.takeDue(now: now) else { break }
             // With shared heartbeats, most deadlines have moved on before they are due.
-            if tablet.raft.sharesHeartbeats, tablet.nextDeadline > now {
-                setTimer(of: tablet)
-            } else {
-                touch(tablet)
-            }
+            let next = tablet.raft.sharesHeartbeats ? tablet.nextDeadline : now
+            if next > now { timers.require(tablet, by: next) } else { touch(tablet) }
         }
         guard !touched.isEmpty else { return [] }
         // A timer that this turn has not reached may belong to any of these tablets.
