@@ -76,6 +76,25 @@ private struct Narrow {
         return (percent, wait ?? .max, large.refused.map(\.refusal))
     }
 
+    /// Returns a cluster whose line has 125 kB/s for four followers. Its timers outlast the first
+    /// windows.
+    static func crowded() throws -> Narrow {
+        try Narrow(megabits: 1, nodes: 5) { $0.timers = NodeConfiguration.Timers(factor: 4) }
+    }
+
+    /// Fills the line, and returns the median round trip of the heartbeats, in milliseconds.
+    func heartbeatDelay() -> Int {
+        let bulk = flood(of: Self.noise(2_000), perSecond: line.bytesPerSecond / 4_000)
+        cluster.run(for: .seconds(4))
+        let samples = (0..<40).map { _ in
+            cluster.run(for: .milliseconds(100))
+            let peer = cluster.host(leader).node?.peers.heartbeats[NodeID(UInt32(follower))]
+            return peer?.pulse.roundTrip.wholeMilliseconds ?? .max
+        }
+        #expect(!bulk.takeTally().served.isEmpty)
+        return samples.sorted()[20]
+    }
+
     /// Lets a follower miss 3 MB. Returns the bytes of its catch-up, in percent of these.
     func catchUp(during: () -> Void = {}) -> Int {
         let rate = exchange(&line.bytesPerSecond, with: 1 << 30)
@@ -127,6 +146,12 @@ private struct Narrow {
         let narrow = try Narrow(megabits: 8)
         let result = narrow.fill(with: Narrow.noise(20_000), for: 24)
         #expect(narrow.keepsLeader && result.percent >= 80 && result.smallWait <= 300)
+    }
+
+    @Test func `many connections leave a narrow line space for their heartbeats`() throws {
+        let narrow = try Narrow.crowded()
+        let (delay, keepsLeader) = (narrow.heartbeatDelay(), narrow.keepsLeader)
+        #expect(delay <= 300 && keepsLeader, "\(delay) ms")
     }
 
     @Test func `a long and wide line fills`() throws {
@@ -223,6 +248,9 @@ private struct Narrow {
         private func shows(_ fault: PlantedFault) throws -> Bool {
             unsafe plantedFault = fault
             if fault == .flowControlOff { return try !survivesPut(of: 1_000_000, megabits: 20) }
+            if fault == .windowsStayWide {
+                return try Narrow.crowded().heartbeatDelay() > 300
+            }
             let narrow = try Narrow(megabits: 10)
             return switch fault {
             case .writesIgnoreLines: narrow.fill().smallWait > 1_000
@@ -235,7 +263,7 @@ private struct Narrow {
             await #expect(processExitsWith: .success) {
                 let faults: [PlantedFault] = [
                     .flowControlOff, .writesIgnoreLines, .relayTakesFullLink,
-                    .passedEntriesRepeated,
+                    .passedEntriesRepeated, .windowsStayWide,
                 ]
                 let missed = try faults.filter { try !FullLineTests().shows($0) }
                 precondition(missed.isEmpty, "not found: \(missed)")

@@ -243,6 +243,42 @@ import Testing
         #expect(relay.counters.messagesRelayed == 1)
     }
 
+    @Test func `relayed heartbeats do not pile up behind the appends of a full line`() throws {
+        let origin = try #require(formed(7, nodes: 3).host(1).node)
+            .hello(to: NodeID(3), stream: .consensus)
+        var links = PeerLinks(others: [NodeID(2)], nonce: 1, compresses: false)
+        links.up(NodeID(2), .consensus, logic: .newest)
+        func relay(_ body: RaftMessage.Body, of tablet: UInt64 = 2) -> Int {
+            let message = RaftMessage(
+                tablet: TabletID(tablet), from: ReplicaID(1), to: ReplicaID(3), epoch: .first,
+                term: Term(1), body: body)
+            links.send(
+                .relayed(RelayedMessages(origin: origin, messages: [message])), to: NodeID(2))
+            return links[NodeID(2)]?.queuedBytes ?? 0
+        }
+        let payload = [UInt8](repeating: 1, count: 100_000)
+        let entry = Entry(index: LogIndex(1), term: Term(1), kind: .commands, payload: payload)
+        let append = RaftMessage.Append(previous: .zero, commit: .zero, entries: [entry])
+        let heartbeat = RaftMessage.Heartbeat(
+            round: 1, sentAt: .zero, wallTime: WallTime(milliseconds: 0), commit: .zero,
+            sentThrough: LogIndex(1))
+        let sizes = [
+            relay(.append(append)), relay(.heartbeat(heartbeat)), relay(.heartbeat(heartbeat)),
+            relay(.heartbeat(heartbeat), of: 3),
+        ]
+        #expect(sizes[0] < sizes[1] && sizes[1] == sizes[2] && sizes[2] < sizes[3])
+        // After the first heartbeat has left, the group needs another one.
+        var queue = RelayQueue()
+        let message = RaftMessage(
+            tablet: TabletID(2), from: ReplicaID(1), to: ReplicaID(3), epoch: .first, term: Term(1),
+            body: .heartbeat(heartbeat))
+        var batches = [RelayedMessages](
+            repeating: .init(origin: origin, messages: [message]), count: 4)
+        batches[1].messages[0].body = .append(append)
+        let admitted = zip(batches, [0, 1, 2, 1]).map { queue.admit($0, behind: $1) != nil }
+        #expect(admitted == [true, true, false, true])
+    }
+
     @Test func `a budget lets what it holds pass, fills again, and owes for what is larger`() {
         var budget = RelayBudget()
         let begin = Instant(nanoseconds: 1_000)

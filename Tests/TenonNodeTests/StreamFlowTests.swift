@@ -67,6 +67,15 @@ import Testing
         #expect(try join(sent) == ["p", "abcdefgh", "i", "jklmno"])
     }
 
+    @Test func `a message of a few pieces passes a begun one as a whole`() throws {
+        var backlog = LinkBacklog(firstNumber: 0)
+        backlog.append("abcdefgh", plainBytes: 0, from: .tablet(TabletID(1)))
+        backlog.append("ijklmn", plainBytes: 0, from: .tablet(TabletID(2)))
+        var sent: [MessagePiece] = []
+        while let next = backlog.takePiece(of: 2, passingBytes: 6) { sent.append(next.piece) }
+        #expect(try join(sent) == ["ijklmn", "abcdefgh"])
+    }
+
     @Test func `lost, repeated and foreign pieces never make a wrong message`() throws {
         let (old, new) = (pieces(of: [(1, "abcdef")]), pieces(of: [(1, "uvwxyz")], boot: 77))
         #expect(try join(old.flatMap { [$0, $0] }) == ["abcdef"])

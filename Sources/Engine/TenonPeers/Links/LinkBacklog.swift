@@ -44,6 +44,9 @@ struct LinkBacklog {
 
     func contains(_ source: Source) -> Bool { !isEmpty && queues[source] != nil }
 
+    /// The number of waiting messages of `source`.
+    func count(of source: Source) -> Int { queues[source]?.count ?? 0 }
+
     mutating func removeAll() { self = LinkBacklog(firstNumber: lastNumber) }
 
     /// Removes the messages of a source, even if the first one has partly left.
@@ -75,14 +78,20 @@ struct LinkBacklog {
     }
 
     /// Removes the next piece of about `pieceBytes`; nil if no message waits.
-    mutating func takePiece(of pieceBytes: Int) -> (piece: MessagePiece, source: Source)? {
+    ///
+    /// - Parameter passingBytes: the size up to which a whole message passes a begun one.
+    mutating func takePiece(
+        of pieceBytes: Int, passingBytes: Int = 0
+    ) -> (piece: MessagePiece, source: Source)? {
         while !turns.isEmpty {
             let source = turns.removeFirst()
             defer { if queues[source] != nil { turns.append(source) } }
             guard let message = queues[source]?.first else { continue }
             let total = message.bytes.count
             let offset = begun.flatMap { $0.source == source ? $0.offset : nil } ?? 0
-            let end = total - offset <= pieceBytes * 3 / 2 ? total : offset + pieceBytes
+            let isPassing = begun != nil && offset == 0 && total <= passingBytes
+            let isLast = isPassing || total - offset <= pieceBytes * 3 / 2
+            let end = isLast ? total : offset + pieceBytes
             if end < total {
                 guard begun == nil || offset > 0 else { continue }
                 begun = (source, end)

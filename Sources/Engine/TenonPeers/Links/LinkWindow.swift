@@ -9,9 +9,12 @@ import TenonCore
 struct LinkWindow {
     /// The time that bytes should wait in the buffers of a full line, in microseconds.
     private static let queueGoal = 50_000
-    /// The window of an unused connection, and the smallest window, in bytes.
-    static let (idleBytes, bytesMin) = (32 << 10, 16 << 10)
-    /// The bytes that each window gains in a round on a full line. This makes the shares equal.
+    /// The window of an unused connection, in bytes.
+    static let idleBytes = 32 << 10
+    /// The smallest window, in bytes. The smallest windows of all connections on a narrow line must
+    /// leave space for their heartbeats.
+    private static let bytesMin = 2 << 10
+    /// The most bytes that a window gains in a round on a full line. This makes the shares equal.
     private static let fairBytes = 8 << 10
     /// The bytes that a window may gain in a round trip on an empty line, beside its proportion.
     private static let boostBytes = 128 << 10
@@ -31,7 +34,8 @@ struct LinkWindow {
     private var limit = LinkWindow.idleBytes
     /// The bytes between two marks, which a full line carries in a third of the goal.
     private(set) var pieceBytes = LinkWindow.idleBytes / 3
-    private var size = LinkWindow.idleBytes
+    /// The bound in bytes while the line does not drain.
+    private(set) var size = LinkWindow.idleBytes
     /// The bytes of the busiest recent round. A window that is not used proves nothing.
     private var provenBytes = 0
 
@@ -105,7 +109,7 @@ struct LinkWindow {
         // A busy peer delays some answers. Only a queue delays all of them.
         if let least = round.shortest, least > goal { size = size * goal / least }
         if let least = round.shortest { hasStandingQueue = least - base > Self.queueGoal / 4 }
-        size += Self.fairBytes
+        size += min(Self.fairBytes, size / 4)
         let measured = round.bytes * 1_000 / (elapsed / 1_000)
         for _ in 0..<min(64, (elapsed + goal) / (2 * goal)) {
             provenBytes = provenBytes * 3 / 4
@@ -116,13 +120,14 @@ struct LinkWindow {
     }
 
     private mutating func resize(to bytes: Int) {
-        size = max(Self.bytesMin, min(bytes, bytesMax))
+        size = max(
+            isPlanted(.windowsStayWide) ? Self.idleBytes / 2 : Self.bytesMin, min(bytes, bytesMax))
         limit = size
         if drainEnd != nil {
             // The path itself holds more than these bytes. Fast lines keep an eighth of the goal.
             let kept = max(base / 2, base - Self.queueGoal, Self.queueGoal / 8)
-            limit = max(Self.bytesMin / 4, size * kept / goal)
+            limit = max(Self.bytesMin / 2, size * kept / goal)
         }
-        pieceBytes = max(4 << 10, min(limit * Self.queueGoal / goal / 3, 256 << 10))
+        pieceBytes = max(Self.bytesMin / 2, min(limit * Self.queueGoal / goal / 3, 256 << 10))
     }
 }

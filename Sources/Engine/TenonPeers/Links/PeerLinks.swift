@@ -35,6 +35,7 @@ struct PeerLinks {
         var unwrittenBytes = 0
         /// Tablets whose entries for the peer wait for space on the link.
         var waiting = TabletQueue()
+        var relayQueue = RelayQueue()
 
         /// The bytes of entries that the link accepts now.
         var freeBytes: Int {
@@ -136,7 +137,8 @@ struct PeerLinks {
             }
             let (passing, waiting) = relayed.dividedForFullLine()
             if !passing.messages.isEmpty { _ = all[place].outbox.append(.relayed(passing)) }
-            guard !waiting.messages.isEmpty else { return }
+            let queued = all[place].consensus.count(of: .relay)
+            guard let waiting = all[place].relayQueue.admit(waiting, behind: queued) else { return }
             send(.relayed(waiting), of: waiting.bytesEstimate, from: .relay, at: place)
         case .cluster, .repairAnswer, .transaction:
             guard all[place].consensus.isPaced else { fallthrough }

@@ -64,6 +64,9 @@ final class StreamFlow {
     /// Whether messages of `source` wait here.
     func holds(_ source: LinkBacklog.Source) -> Bool { backlog.contains(source) }
 
+    /// The number of such messages.
+    func count(of source: LinkBacklog.Source) -> Int { backlog.count(of: source) }
+
     /// The bytes that a source without waiting messages may add now.
     var space: Int { isPaced ? max(window.freeBytes - backlog.bytes, window.pieceBytes) : .max }
 
@@ -107,7 +110,9 @@ final class StreamFlow {
             (marked, isMarkDue) = (window.sent, false)
             return .mark(position: UInt64(marked), sentAt: now)
         }
-        guard window.freeBytes > 0, let (piece, source) = backlog.takePiece(of: window.pieceBytes)
+        guard window.freeBytes > 0,
+            let (piece, source) = backlog.takePiece(
+                of: window.pieceBytes, passingBytes: Self.smallBytes * 3 / 2)
         else { return nil }
         if piece.offset > 0 { reached(.messageSentInPieces) }
         window.note(sent: piece.bytes.count)
@@ -123,7 +128,7 @@ final class StreamFlow {
         let bytes = window.confirm(Int(clamping: position), after: now.since(sentAt))
         guard bytes > 0 else { return }
         progressedAt = now
-        passBytes = min(Self.passBytesMax, passBytes + bytes / 2)
+        passBytes = min(Self.passBytesMax, window.size, passBytes + bytes / 2)
         if !backlog.isEmpty, window.hasQueue { busyUntil = now + Self.pauseMax }
     }
 
