@@ -219,6 +219,7 @@ import Testing
         let ranges = full.ranges(atMost: 8)
         let firstKeys = try await batches(full).map { $0[0].key }
         #expect(ranges.count > 1 && zip(ranges, firstKeys).allSatisfy { $0.contains($1) })
+        #expect(full.ranges(atMost: 8, runsMax: 1) == [.everything])
         try await cluster.write(400)
         #expect(try await plan().ranges(atMost: 8) == [.everything])
     }

@@ -61,6 +61,21 @@ import Testing
         }
     }
 
+    @Test func `pages end if the name comes to mean another keyspace`() async throws {
+        try await withKeys(["a", "z"]) { cluster, keyspace in
+            // The second tablet gets no token before the change.
+            cluster.set { $0.scanRefusals[TabletID(3)] = Refusal(.invalid, "not now") }
+            var pages = PacedPages(of: ScanRange(), at: version, in: keyspace)
+            _ = try await pages.next()
+            await pages.close()
+            cluster.set { $0.scanRefusals = [:] }
+            cluster.become(1, keyspace: KeyspaceID(5), logic: .aging)
+            _ = try await keyspace.client.describe()
+            let error = await #expect(throws: TenonError.self) { try await keys(of: &pages) }
+            #expect(error?.kind == .historyGone)
+        }
+    }
+
     @Test func `another failure of a later tablet counts only at its turn`() async throws {
         let all = keys("a", 20) + ["z"]
         try await withKeys(all) { cluster, keyspace in

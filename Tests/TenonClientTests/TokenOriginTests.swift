@@ -144,7 +144,7 @@ import Testing
 }
 
 extension FakeCluster {
-    fileprivate func become(_ id: UInt64, keyspace: KeyspaceID, logic: LogicVersion) {
+    func become(_ id: UInt64, keyspace: KeyspaceID, logic: LogicVersion) {
         set {
             $0.editDirectory = { directory in
                 directory.cluster = ClusterID(high: id, low: id)

@@ -48,6 +48,8 @@ package struct PacedPages {
     private let version: Version?
     /// The keys behind the last walk; nil if there are none.
     private var rest: ScanRange?
+    /// The keyspace that the name has meant at the start.
+    private var origin: TokenOrigin?
     private var walks: [Walk] = []
     private var endedWalks = 0
     private var flight: Task<[Answer], Never>?
@@ -84,9 +86,18 @@ package struct PacedPages {
         _ = await flight.take()?.value
     }
 
+    /// Returns the tablets, unless the name now means another keyspace. A new walk has no token
+    /// that would show this.
+    private mutating func tabletsOfOrigin() async throws(TenonError) -> [TabletDescriptor] {
+        let deadline = keyspace.client.deadline(after: nil)
+        let lineage = try await keyspace.lineage(continuing: origin, of: "the scan", deadline)
+        origin = lineage.origin
+        return lineage.tablets
+    }
+
     private mutating func beginFlight() async throws(TenonError) {
         guard flight == nil, rest != nil || !walks.isEmpty else { return }
-        let tablets = try await keyspace.tablets(keyspace.client.deadline(after: nil))
+        let tablets = try await tabletsOfOrigin()
         func tablet(holding key: Bytes) -> TabletDescriptor? {
             tablets.first.flatMap { tablets.index(in: $0.keyspace, holding: key) }
                 .map { tablets[$0] }
@@ -126,6 +137,7 @@ package struct PacedPages {
         } onCancel: {
             flight.cancel()
         }
+        _ = try await tabletsOfOrigin()
         var (count, bytes, growth) = (0, 0, 2.0)
         for answer in answers {
             let place = answer.walk - endedWalks

@@ -26,6 +26,7 @@ package final class ReadWindow: Sendable {
 
     private let state = Locked(State())
 
+    /// Creates a window without a measurement.
     package init() {}
 
     /// The number of requests that may be under way.

@@ -3,6 +3,7 @@ import TenonWire
 
 /// Divides the work of a round into *lanes*: neighbouring tablets that one task copies.
 enum Lanes {
+    /// Neighbouring keys of one keyspace.
     typealias Range = (keyspace: KeyspaceID, keys: KeyInterval)
 
     /// The number of lanes with values that run at the same time. Each of them adds a part to each

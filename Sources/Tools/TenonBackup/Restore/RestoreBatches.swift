@@ -11,6 +11,7 @@ struct RestoreBatches {
     /// The readers that have records left. The first one has its turn.
     private var readers: [StateReader]
 
+    /// Prepares batches of at most `recordsMax` records.
     init(_ plan: RestorePlan, in target: any BackupTarget, recordsMax: Int = batchRecords) {
         let ranges = plan.ranges(atMost: BulkPace.widthMax)
         readers = ranges.map { StateReader(plan, in: target, keys: $0, oneOf: ranges.count) }

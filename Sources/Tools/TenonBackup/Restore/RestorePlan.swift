@@ -40,8 +40,10 @@ struct RestorePlan: Sendable {
     /// Divides all keys into up to `count` ranges of about equal size, for separate readers.
     ///
     /// A part can be read only from its start, so each of its ranges reads it again. There are
-    /// fewer ranges if this would add more than a quarter to the reads.
-    func ranges(atMost count: Int) -> [KeyInterval] {
+    /// fewer ranges if this would add more than a quarter to the reads, or too many buffers.
+    ///
+    /// - Parameter runsMax: the number of lists of files that all readers may have open.
+    func ranges(atMost count: Int, runsMax: Int = StateReader.runsMax) -> [KeyInterval] {
         let sizes = parts.map { _, part in
             (part: part, bytes: part.files.reduce(0) { $0 + $1.bytes })
         }
@@ -60,10 +62,14 @@ struct RestorePlan: Sendable {
             let ranges = borders.indices.map {
                 KeyInterval(lower: borders[$0], upper: borders.dropFirst($0 + 1).first)
             }
-            let read = sizes.reduce(0) { sum, size in
-                sum + size.bytes * ranges.count { !$0.clipped(to: size.part.keys).isEmpty }
+            var (read, runs) = (0, 0)
+            for (part, bytes) in sizes {
+                let readers = ranges.count { !$0.clipped(to: part.keys).isEmpty }
+                read += bytes * readers
+                // A reader opens the parts of a full copy one after the other.
+                if !part.isBase { runs += (1 + part.notes.count) * readers }
             }
-            if read <= total + total / 4 { return ranges }
+            if read <= total + total / 4, runs + ranges.count <= runsMax { return ranges }
         }
         return [.everything]
     }

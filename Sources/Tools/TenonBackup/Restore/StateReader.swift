@@ -34,6 +34,8 @@ final class StateReader {
 
     /// The memory for the buffers of all runs, in bytes.
     private static let bufferBytes = 256 << 20
+    /// The number of open runs whose smallest buffers fill this memory.
+    static let runsMax = bufferBytes / (3 * RunWriter.frameBytes)
 
     private let version: Timestamp
     private let keys: KeyInterval

@@ -15,6 +15,7 @@ final class ExportHold: Sendable {
 
     private let state: Locked<State>
 
+    /// Creates the hold of an export that has written no key of `range`.
     init(of range: ScanRange) { state = Locked(State(rest: range)) }
 
     /// The keys that still need their history.

@@ -17,6 +17,7 @@ actor VerificationPace {
     /// The newest question for the status, and whether it is still unsent.
     private var question: (task: Task<StatusReport, any Error>, isUnsent: Bool)?
 
+    /// Creates the pace of the verifications through `client`.
     init(asking client: TenonClient) { self.client = client }
 
     /// Returns a status that is newer than this call. Callers share a question, because each

@@ -226,8 +226,14 @@ extension TabletVerification {
         replicas = report.nodes.filter { members.contains($0.node.id) }
             .map { $0.replica(of: descriptor.id, at: version) }
         let keyspace = directory.keyspace(descriptor.keyspace)?.name ?? "default"
+        let (keys, range) = (
+            client.keyspace(keyspace), ScanRange(from: descriptor.lower, to: descriptor.upper)
+        )
+        // The scan may wait for the window beyond the retention. It reports a lost version itself.
+        try? await keys.holdHistory(of: range, at: version)
         (scanned, items, isSplit) = try await TabletVerification.scan(
-            descriptor, at: version, client.keyspace(keyspace), pace.window)
+            descriptor, at: version, keys, pace.window)
+        try? await keys.releaseHistory(of: range, at: version)
     }
 
     /// Scans the tablet as a client, and computes the digest by the same method as the replicas
