@@ -230,6 +230,35 @@ import Testing
         #expect(holds.oldest(now: start) == version)
     }
 
+    @Test(arguments: ["page", "export", "word"])
+    func `a hold beyond the bound is kept until its end`(kind: String) {
+        var holds = HistoryHolds()
+        func hold(_ version: Timestamp, now: Instant) {
+            switch kind {
+            case "page": holds.served(version, after: nil, next: token("\(version)"), now: now)
+            case "export": holds.renew(version, now: now)
+            default: holds.heard(remembered: version, for: HistoryHolds.patience, now: now)
+            }
+        }
+        for number in 0..<1_024 { hold(Timestamp(UInt64(10_000 + number)), now: start) }
+        let later = start + .seconds(5)
+        for number in 0..<100 { hold(Timestamp(UInt64(20_000 + number)), now: later) }
+        let oldest = holds.oldest(now: start + HistoryHolds.patience) ?? .newest
+        #expect(oldest <= Timestamp(20_000) && oldest > Timestamp(10_000))
+        #expect(holds.oldest(now: later + HistoryHolds.patience) == nil)
+    }
+
+    @Test func `a scan of a large cluster may take longer, unless an operator has set its time`()
+        throws
+    {
+        let cluster = SimulatedCluster(ClusterOptions(seed: 1))
+        var configuration = try #require(cluster.form() ? cluster.host(1).node : nil).configuration
+        #expect(configuration.scanRetention(tabletCount: 3) == .seconds(3_600))
+        #expect(configuration.scanRetention(tabletCount: 1_000) == .seconds(100_000))
+        configuration.scanRetention = .seconds(5)
+        #expect(configuration.scanRetention(tabletCount: 1_000) == .seconds(5))
+    }
+
     @Test func `a scan that is given up holds nothing for ever`() {
         var holds = HistoryHolds()
         holds.served(version, after: nil, next: token("b"), now: start)

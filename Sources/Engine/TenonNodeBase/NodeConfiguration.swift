@@ -68,8 +68,9 @@ package struct NodeConfiguration: Sendable {
     package var tabletCount = 1
     /// The default distance between the current time and the history floor (Rule S4).
     package var retention = TimeSpan.seconds(60)
-    /// The longest time for which a scan can hold the history floor back (Rule S4).
-    package var scanRetention = TimeSpan.seconds(3_600)
+    /// The longest time for which a scan can hold the history floor back (Rule S4); nil for the
+    /// default of ``scanRetention(tabletCount:)``.
+    package var scanRetention: TimeSpan?
     /// The standard ``balanceAboveRate`` of a server: far below the capacity of a node.
     package static let standardBalanceAboveRate = 2_500
     /// The requests per second of the whole cluster from which tablets are split and moved for
@@ -277,4 +278,12 @@ package struct NodeConfigurationError: Error, Hashable, Sendable, CustomStringCo
     }
 
     package var description: String { "--\(setting): \(problem)" }
+}
+
+extension NodeConfiguration {
+    /// Returns the longest time for a scan in a cluster with `tabletCount` tablets. The default is
+    /// an hour, or the time in which a client reads them all at 10 MB/s if they are full.
+    package func scanRetention(tabletCount: Int) -> TimeSpan {
+        scanRetention ?? .seconds(max(3_600, 100 * tabletCount))
+    }
 }

@@ -67,7 +67,11 @@ struct Serve: AsyncParsableCommand {
     var tablets: String?
     @Option(help: "How long old versions stay readable: 500ms, 60s, 5m, 2h (default: 60s).")
     var retention: String?
-    @Option(help: "The longest time for a scan or an export (default: 1h).")
+    @Option(
+        help: """
+            The longest time for a scan or an export (default: 1h, or 100s for each tablet of the \
+            cluster if that is longer).
+            """)
     var scanRetention: String?
     @Option(help: "Keyspaces to treat as under a legal hold, after a recovery: accounts,orders.")
     var assumeHold: String?

@@ -40,6 +40,8 @@ struct EntryRun {
     var workBytes = 0
     /// Memory for the text of a sum.
     var digits: [UInt8] = []
+    /// The results of a transaction without answers, which equal transactions share.
+    var written: [OperationResult] = []
     private var answerBytesMax = Int.max
     private var answerBytesBeforeStep = 0
     private(set) var outcomes: [Outcome] = []

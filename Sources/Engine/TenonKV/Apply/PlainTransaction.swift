@@ -138,7 +138,10 @@ struct PlainTransaction {
             let sums = sums(in: machine.store, run.reads)
         else { return nil }
         let before = machine.store.memtableBytes
-        var results = [OperationResult](repeating: .written, count: count - conditionCount)
+        if run.written.count != count - conditionCount {
+            run.written = (conditionCount..<count).map { _ in .written }
+        }
+        var results = run.written
         for place in conditionCount..<count {
             switch steps[place].action {
             case .check: break

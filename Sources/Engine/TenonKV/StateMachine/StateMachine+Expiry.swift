@@ -42,6 +42,8 @@ extension StateMachine {
 
     /// A time before which no value expires; nil if no value expires.
     package var nextExpiry: Timestamp? { expiries.next }
+    /// Whether a value may expire, or the lifetimes need a review.
+    package var hasExpiryWork: Bool { expiries.next != nil || expiries.needsReview }
 
     /// An estimate of the bytes that a merge reads: values, lifetimes, and their history.
     package var bytesToCopy: Int {

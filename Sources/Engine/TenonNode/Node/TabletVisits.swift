@@ -1,5 +1,6 @@
 import TenonCore
 import TenonRaft
+import TenonWire
 
 /// Visits the replicas that have work, and passes their output to the other parts of the node.
 final class TabletVisits: NodeComponent {
@@ -9,6 +10,15 @@ final class TabletVisits: NodeComponent {
     private let holds: HoldSpread
     private let removals: ReplicaRemovals
     private let snapshots: Snapshots
+    /// The output of ``appended(to:now:)``, which is empty between its calls.
+    private var appendOutput = TabletOutput()
+
+    /// The state of the node that all visits of a turn share.
+    private struct Turn {
+        let (now, wallTime, time): (Instant, WallTime, WallTime?)
+        let roundTrips: RoundTrips
+        let slack: TimeSpan
+    }
 
     /// - Parameter workers: nil if the caller's thread does all work of a turn.
     init(
@@ -29,17 +39,21 @@ final class TabletVisits: NodeComponent {
     func run(now: Instant, wallTime: WallTime, time: WallTime?) {
         let visited = tablets.takeTouched(now: now)
         if tablets.hasTouched { wantTurn() }
+        guard !visited.isEmpty else { return }
+        let turn = Turn(
+            now: now, wallTime: wallTime, time: time, roundTrips: peers.roundTrips,
+            slack: peers.heartbeats.slack)
         if let workers, workers.mayHelp(withTablets: visited.count) {
             for first in stride(from: 0, to: visited.count, by: TabletWorkers.groupMax) {
                 let group = visited[first...].prefix(TabletWorkers.groupMax)
                 // An election counts only from the end of its visit (Rule C9).
                 guard elections.count + group.count <= Elections.countMax else {
-                    for tablet in group { visit(tablet, now: now, wallTime: wallTime, time: time) }
+                    visit(group, in: turn)
                     continue
                 }
                 for tablet in group {
                     var output = tablet.takeRequestOutput()
-                    beginVisit(of: tablet, now: now, wallTime: wallTime, time: time, into: &output)
+                    beginVisit(of: tablet, in: turn, into: &output)
                     // The next tablet must see the space that these messages leave on the links.
                     pass(output, of: tablet, now: now)
                 }
@@ -50,7 +64,7 @@ final class TabletVisits: NodeComponent {
                 }
             }
         } else {
-            for tablet in visited { visit(tablet, now: now, wallTime: wallTime, time: time) }
+            visit(visited[...], in: turn)
         }
         tablets.recycle(consume visited)
     }
@@ -59,21 +73,36 @@ final class TabletVisits: NodeComponent {
     /// tablet gets no visit.
     func appended(to tablet: Tablet, now: Instant) {
         guard tablet.onlyHasNewEntries else { return tablets.prepareForTraffic(tablet) }
-        var output = TabletOutput()
-        tablet.takeReadies(now: now, into: &output)
-        take(output, of: tablet)
+        takeEntries(of: tablet, now: now, through: &appendOutput)
         peers.heartbeats.hurry()
         if tablet.hasChores { tablets.prepare(tablet) }
     }
 
-    /// Visits a tablet without workers.
-    private func visit(_ tablet: Tablet, now: Instant, wallTime: WallTime, time: WallTime?) {
-        var output = tablet.takeRequestOutput()
-        guard tablet.hasOnlyGets else {
-            beginVisit(of: tablet, now: now, wallTime: wallTime, time: time, into: &output)
-            return endVisit(of: tablet, now: now, time: time, into: &output)
+    private func takeEntries(of tablet: Tablet, now: Instant, through output: inout TabletOutput) {
+        tablet.takeReadies(now: now, into: &output)
+        take(output, of: tablet)
+        output.removeAll()
+    }
+
+    /// Visits tablets without workers.
+    private func visit(_ group: ArraySlice<Tablet>, in turn: Turn) {
+        var output = TabletOutput()
+        for tablet in group {
+            output.removeAll()
+            tablet.moveRequestOutput(to: &output)
+            if tablet.hasOnlyGets {
+                serveGets(of: tablet, in: turn, into: &output)
+            } else {
+                beginVisit(of: tablet, in: turn, into: &output)
+                endVisit(of: tablet, now: turn.now, time: turn.time, into: &output)
+            }
         }
-        tablet.observe(access, clock, peers.roundTrips, slack: peers.heartbeats.slack, now: now)
+    }
+
+    /// The short visit of a tablet that only gets have touched.
+    private func serveGets(of tablet: Tablet, in turn: Turn, into output: inout TabletOutput) {
+        let (now, time) = (turn.now, turn.time)
+        tablet.observe(access, clock, turn.roundTrips, slack: turn.slack, now: now)
         tablet.serveGets(time: time, now: now, into: &output)
         pass(output, of: tablet, now: now)
         peers.heartbeats.hurry()
@@ -82,15 +111,11 @@ final class TabletVisits: NodeComponent {
     }
 
     /// Runs a tablet's timers and its Raft group.
-    private func beginVisit(
-        of tablet: Tablet, now: Instant, wallTime: WallTime, time: WallTime?,
-        into output: inout TabletOutput
-    ) {
-        let id = tablet.id
-        tablet.observe(access, clock, peers.roundTrips, slack: peers.heartbeats.slack, now: now)
-
+    private func beginVisit(of tablet: Tablet, in turn: Turn, into output: inout TabletOutput) {
+        let (id, now, time) = (tablet.id, turn.now, turn.time)
+        tablet.observe(access, clock, turn.roundTrips, slack: turn.slack, now: now)
         if tablet.hasChores {
-            runTimers(of: tablet, now: now, wallTime: wallTime, time: time, into: &output)
+            runTimers(of: tablet, now: now, wallTime: turn.wallTime, time: time, into: &output)
         } else {
             tablet.skipUpkeep(now: now)
         }
@@ -116,7 +141,10 @@ final class TabletVisits: NodeComponent {
                 elections.admit(tablet, now: now) { idle.isThere($0, now: now) }
             }
         }
-        guard tablet.upkeepIfDue(now: now, time: time, into: &output) else { return }
+        let count = cluster.directory.tablets.count
+        guard tablet.upkeepIfDue(now: now, time: time, tabletCount: count, into: &output) else {
+            return
+        }
         owner.repairs.runUpkeep(of: tablet, now: now)
         tablet.stepDownIfUntimely(latest: clock.agreed.latestByClocks(at: now), now: now)
     }

@@ -159,7 +159,7 @@ package struct AgreedClock: Sendable {
     }
 
     /// Returns the highest version that this voter accepts from a leader. Logical steps above the
-    /// tablet's last version are exempt, see ``Tablet/timely(_:notAfter:now:)``.
+    /// tablet's last version are exempt, see ``Tablet/timely(_:notAfter:knowsTime:now:)``.
     package func newestAcceptable(at now: Instant) -> Timestamp {
         if isPlanted(.ownClockTrusted) { return .newest }
         guard let line else { return Timestamp(floor) }

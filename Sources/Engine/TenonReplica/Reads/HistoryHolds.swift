@@ -18,7 +18,7 @@ package struct HistoryHolds {
     /// The time between two messages about a hold that has not changed.
     private static let wordInterval = TimeSpan.seconds(60)
     /// The bound for the holds of this replica's clients, and for the holds that other nodes have
-    /// passed on. For further scans, old versions stay readable only for the retention.
+    /// passed on. Further scans share a hold, which keeps more history than they need.
     private static let countMax = 1_024
 
     /// The connections that have asked for a hold, and can release it.
@@ -95,7 +95,9 @@ package struct HistoryHolds {
         removeExpired(now: now)
         guard let next, !isPlanted(.historyNotHeld) else { return }
         let key = HistoryHolds.key(of: next)
-        guard own[key] != nil || own.count < HistoryHolds.countMax else { return }
+        guard own[key] != nil || own.count < HistoryHolds.countMax else {
+            return share(version, now: now)
+        }
         reached(.historyHeldForScan)
         noteHold(of: version, under: key)
         // The oldest scan has a new key after each page.
@@ -111,11 +113,24 @@ package struct HistoryHolds {
     mutating func renew(_ version: Timestamp, for owner: ConnectionID? = nil, now: Instant) {
         guard !isPlanted(.historyNotHeld) else { return }
         removeExpired(now: now)
-        guard own[version.rawValue] != nil || own.count < HistoryHolds.countMax else { return }
+        guard own[version.rawValue] != nil || own.count < HistoryHolds.countMax else {
+            return share(version, now: now)
+        }
         noteHold(of: version, under: version.rawValue)
         own[version.rawValue] = Hold(
             version: version, count: 1, until: now + HistoryHolds.patience,
             owners: (own[version.rawValue]?.owners ?? Owners()).adding(owner))
+    }
+
+    /// Holds a version beyond ``countMax``. The scans of each period of ``patience`` share a
+    /// hold on their oldest version, which only its time ends. So at most two such holds exist.
+    private mutating func share(_ version: Timestamp, now: Instant) {
+        let key = UInt64(now.since(.zero).nanoseconds / HistoryHolds.patience.nanoseconds)
+        let oldest = min(version, own[key]?.version ?? version)
+        noteHold(of: oldest, under: key)
+        own[key] = Hold(
+            version: oldest, count: 1, until: now + HistoryHolds.patience,
+            owners: Owners().adding(nil))
     }
 
     /// Ends the holds of `version` that only `owner` needs, including those of unfinished scans.
@@ -172,9 +187,13 @@ package struct HistoryHolds {
     /// Records a hold that another node has passed on. The hold lasts for another `span`.
     mutating func heard(remembered version: Timestamp, for span: TimeSpan, now: Instant) {
         remembered = remembered.filter { $0.value > now }
-        guard remembered[version] != nil || remembered.count < HistoryHolds.countMax else { return }
         let end = now + min(span, HistoryHolds.patience)
         remembered[version] = max(remembered[version] ?? end, end)
+        guard remembered.count > HistoryHolds.countMax else { return }
+        // The next older hold also covers the newest one, if it lasts as long.
+        let newest = remembered.sorted { $0.key > $1.key }
+        remembered[newest[0].key] = nil
+        remembered[newest[1].key] = max(newest[0].value, newest[1].value)
     }
 
     /// Returns the oldest version that this replica knows to be held; nil if there is none.

@@ -58,12 +58,13 @@ private struct DigestHistory {
     private static let capacity = 4_096
     private var ring: [(index: LogIndex, digest: UInt64)] = []
     private var next = 0
+    private var newest: LogIndex?
 
     mutating func note(_ index: LogIndex, _ digest: UInt64) {
-        if !ring.isEmpty {
-            let newest = ring[(next == 0 ? ring.count : next) - 1].index
+        if let newest {
             precondition(index > newest, "a digest at \(index) after the digest at \(newest)")
         }
+        newest = index
         if ring.count < DigestHistory.capacity {
             ring.append((index, digest))
         } else {

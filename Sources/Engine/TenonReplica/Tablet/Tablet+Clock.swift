@@ -18,8 +18,11 @@ extension Tablet {
     /// The voter also keeps such an entry out of its log. An entry that is in the log, but not
     /// acknowledged, would block all later entries of the tablet. Committed entries pass, because
     /// they no longer depend on this replica.
+    ///
+    /// - Parameter knowsTime: false after a start, when a refusal says nothing about a clock.
     func timely(
-        _ append: RaftMessage.Append, notAfter latest: Timestamp, now: Instant
+        _ append: RaftMessage.Append, notAfter latest: Timestamp,
+        knowsTime: @autoclosure () -> Bool = true, now: Instant
     ) -> RaftMessage.Append {
         var last: Timestamp?
         for (place, entry) in append.entries.enumerated() where entry.kind == .commands {
@@ -29,7 +32,7 @@ extension Tablet {
                 || raft.term(at: entry.index) == entry.term
                 || isLogicalStep(to: stamps.last, from: last ?? lastTimestamp(before: entry.index))
             guard isTimely else {
-                return withhold(append, from: place, at: stamps.last, now: now)
+                return withhold(append, from: place, at: stamps.last, warns: knowsTime(), now: now)
             }
             last = stamps.last
         }
@@ -58,12 +61,13 @@ extension Tablet {
     }
 
     private func withhold(
-        _ append: RaftMessage.Append, from place: Int, at timestamp: Timestamp, now: Instant
+        _ append: RaftMessage.Append, from place: Int, at timestamp: Timestamp, warns: Bool,
+        now: Instant
     ) -> RaftMessage.Append {
         reached(.untimelyEntryWithheld)
         var taken = append
         taken.entries = Array(append.entries[..<place])
-        if timestamps.refused(now: now) {
+        if warns, timestamps.refused(now: now) {
             requestOutput.notices.append(
                 Notice(
                     .warning, .entryUntimely, tablet: id,

@@ -52,9 +52,7 @@ extension Tablet {
     /// The time of the next search for expired values; nil if no search is needed, or if an event
     /// will start it.
     var expiryDeadline: Instant? {
-        guard raft.role == .leader, machine.nextExpiry != nil || machine.expiries.needsReview,
-            servesAsLeader,
-            !applying.isPaused, let time = times.agreed
+        guard machine.hasExpiryWork, servesAsLeader, !applying.isPaused, let time = times.agreed
         else { return nil }
         let search = expiry
         guard !search.isLoading,

@@ -26,17 +26,19 @@ extension Tablet {
         }
         if raft.isResting, raft.endsRest(message) { wake() }
         raft.diskWaitsSince = loop.log.busySince
-        raft.mayCollectCommits = raft.isResting && id != .directory && !servesClients
-        guard case .append(let append) = message.body, !append.entries.isEmpty else {
+        guard case .append(let append) = message.body else {
             raft.step(message, now: now)
             return nil
         }
+        raft.mayCollectCommits = raft.isResting && id != .directory && !servesClients
         // A replica that is being rebuilt cannot trim new entries. So it accepts none while the log
         // is short of space.
-        if health.isRebuilding, logShare.isShort { return nil }
+        if health.isRebuilding, logShare.isShort, !append.entries.isEmpty { return nil }
         var checked = message
         checked.body = .append(
-            timely(append, notAfter: loop.clock.agreed.newestAcceptable(at: now), now: now))
+            timely(
+                append, notAfter: loop.clock.agreed.newestAcceptable(at: now),
+                knowsTime: loop.clock.time != nil, now: now))
         raft.step(checked, now: now)
         return nil
     }

@@ -10,15 +10,16 @@ extension Tablet {
 
     /// Runs the tablet's upkeep, if due. Upkeep is work that no event starts.
     ///
+    /// - Parameter tabletCount: the number of tablets in the cluster.
     /// - Returns: whether the upkeep was due.
     package func upkeepIfDue(
-        now: Instant, time: WallTime?, into output: inout TabletOutput
+        now: Instant, time: WallTime?, tabletCount: Int, into output: inout TabletOutput
     ) -> Bool {
         guard now >= upkeepDeadline(horizon: now) else {
             skipUpkeep(now: now)
             return false
         }
-        upkeep(now: now, time: time, into: &output)
+        upkeep(now: now, time: time, tabletCount: tabletCount, into: &output)
         return true
     }
 
@@ -125,7 +126,9 @@ extension Tablet {
     ///
     /// Every second, a leader also raises the history floor (Rule S4), and asks the other replicas
     /// for their log digests (Rule S5).
-    private func upkeep(now: Instant, time: WallTime?, into output: inout TabletOutput) {
+    private func upkeep(
+        now: Instant, time: WallTime?, tabletCount: Int, into output: inout TabletOutput
+    ) {
         times.lastCheck = now
         endWatchWaits(now: now)
         for read in reads.removeExpired(now: now) {
@@ -145,7 +148,7 @@ extension Tablet {
         // A quarantined leader can serve no client, so another voter should lead.
         if problem != nil, raft.role == .leader { handOver(now: now) }
         guard servesAsLeader else { return }
-        if let time { raiseHistoryFloor(at: time) }
+        if let time { raiseHistoryFloor(at: time, tabletCount: tabletCount) }
         if digests.isComparisonDue(applied: machine.appliedIndex) { askForDigests(into: &output) }
     }
 
@@ -153,7 +156,7 @@ extension Tablet {
     /// bound, the outage of one tablet would fill the disks of other tablets.
     private static let transactionHoldMax = TimeSpan.seconds(3_600)
 
-    private func raiseHistoryFloor(at time: WallTime) {
+    private func raiseHistoryFloor(at time: WallTime, tabletCount: Int) {
         guard machine.merge.plan == nil, times.lastTurn >= history.pausedUntil else { return }
         guard knowsHolds, !keepsAllHistory else { return }
         let seamed = machine.merge.seams.floorMax(
@@ -164,7 +167,7 @@ extension Tablet {
         let floor = history.next(
             after: machine.historyFloor, last: min(machine.lastVersion, held, seamed), at: time,
             now: times.lastTurn,
-            scanRetention: configuration.scanRetention)
+            scanRetention: configuration.scanRetention(tabletCount: tabletCount))
         if let floor { proposeUpkeep(.raiseHistoryFloor(to: floor)) }
     }
 

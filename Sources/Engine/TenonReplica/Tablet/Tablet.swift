@@ -177,6 +177,11 @@ package final class Tablet {
     package func takeRequestOutput() -> TabletOutput {
         exchange(&requestOutput, with: TabletOutput())
     }
+
+    /// Does the same with an empty `output`, which keeps its memory if the requests have left none.
+    package func moveRequestOutput(to output: inout TabletOutput) {
+        if !requestOutput.isEmpty { swap(&requestOutput, &output) }
+    }
 }
 
 /// Times of one tablet on the node's monotonic clock, and the agreed clock as of the node's last

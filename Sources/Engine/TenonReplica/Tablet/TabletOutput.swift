@@ -60,6 +60,27 @@ package struct TabletOutput {
     /// Creates an empty output.
     package init() {}
 
+    /// Whether the output equals a new one.
+    var isEmpty: Bool {
+        records.isEmpty && tickets.isEmpty && messages.isEmpty && sharedRound == nil && jobs.isEmpty
+            && touched.isEmpty && nodeMessages.isEmpty && transactionMessages.isEmpty
+            && snapshotsWanted.isEmpty && trimmed.isEmpty && checkpoint == nil
+            && !isContentDigestDone && !isReportDue && departed.isEmpty && !isNewTabletDue
+            && !isSplitDone && !isSnapshotInstalled && !isSnapshotInstallFailed && notices.isEmpty
+            && !wantsTurn && halt == nil && commands == 0 && lookUps == 0 && deferred == nil
+    }
+
+    /// Empties the output for the next tablet. With many tablets, a new output for each visit would
+    /// cost more than the entry that the visit proposes.
+    package mutating func removeAll() {
+        while !records.isEmpty { records.removeLast() }
+        while !tickets.isEmpty { tickets.removeLast() }
+        if !messages.isEmpty { messages = [] }
+        if !touched.isEmpty { touched = [] }
+        (sharedRound, commands, lookUps) = (nil, 0, 0)
+        if !isEmpty { self = TabletOutput() }
+    }
+
     /// Stops the process if this output could not be the work of `tablet`. ``Tablet`` checks the
     /// same border from the other side, for each message and each request.
     ///

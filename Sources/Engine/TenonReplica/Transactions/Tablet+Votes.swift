@@ -71,6 +71,8 @@ extension Tablet {
     /// Proposes the steps that end transactions, releases waiting writes, and sends the messages of
     /// this turn.
     func continueTransactions(now: Instant, into output: inout TabletOutput) {
+        // Each change of the leadership brings chores.
+        guard hasChores || transactions.hasLeaderWork else { return }
         guard raft.role == .leader || transactions.lead != nil else { return }
         followLeadership(now: now)
         guard transactions.hasLeaderWork else { return }

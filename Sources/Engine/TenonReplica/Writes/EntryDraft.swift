@@ -13,8 +13,8 @@ struct EntryDraft {
         var commands: CommandBatchBuilder
         /// The waiting clients, in the order of the commands.
         var waiters: [RequestWaiter]
-        /// The keys that the commands read.
-        var reads: FetchedAhead.Element
+        /// The keys that the commands read; nil if they read none.
+        var reads: ReadSet?
     }
 
     /// The bound for the keys that the commands read. At this bound, the draft closes before the
@@ -99,7 +99,7 @@ struct EntryDraft {
         precondition(
             waiters.requestCount == commands.count,
             "\(waiters.requestCount) requests for \(commands.count) commands")
-        let reads = FetchedAhead.Element(term: term, reads: exchange(&reads, with: ReadSet()))
+        let reads = reads.count == 0 ? nil : exchange(&reads, with: ReadSet())
         defer {
             commands = CommandBatchBuilder()
             waiters = []

@@ -79,19 +79,22 @@ extension Tablet {
     }
 
     private func propose(
-        _ payload: [UInt8], for waiters: [RequestWaiter], _ reads: FetchedAhead.Element,
+        _ payload: [UInt8], for waiters: [RequestWaiter], _ reads: ReadSet?,
         into output: inout TabletOutput
     ) -> Bool {
         do {
             let index = try raft.propose(.commands, payload)
-            let isPlain = reads.reads.count == 0 && applying.fetched.notePlain(index, reads.term)
-            if !isPlain, applying.fetched.hasRoom { applying.fetched.set(reads, at: index) }
+            let term = raft.term
+            let isPlain = reads == nil && applying.fetched.notePlain(index, term)
+            if !isPlain, applying.fetched.hasRoom {
+                applying.fetched.set(.init(term: term, reads: reads ?? ReadSet()), at: index)
+            }
             history.noteWrite(clock.last)
-            transactions.splitPause.proposed(at: LogPosition(index: index, term: raft.term))
+            transactions.splitPause.proposed(at: LogPosition(index: index, term: term))
             transactions.proposed.proposed(at: index)
             let times = ProposalTimes(proposedAt: waiters[0].meter.now)
             proposals.append(
-                Proposal(index: index, term: raft.term, waiters: waiters, times: times))
+                Proposal(index: index, term: term, waiters: waiters, times: times))
             return true
         } catch {
             let refusal =

@@ -123,7 +123,7 @@ package struct ServeSettings: Sendable {
         try await settings.takeMembers(reader)
         settings.locality = try locality(await reader.text("locality") ?? "")
         try await settings.takeUp(\.engine.retention, reader.time("retention"))
-        try await settings.takeUp(\.engine.scanRetention, reader.time("scan-retention"))
+        settings.engine.scanRetention = try await reader.time("scan-retention")
         let held = try await reader.text("assume-hold") ?? ""
         settings.engine.assumedHolds = held.split(separator: ",").map(String.init)
         try await settings.takeUp(\.isInsecure, reader.flag("insecure"))

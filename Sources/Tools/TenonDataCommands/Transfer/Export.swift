@@ -10,8 +10,8 @@ struct Export: AsyncParsableCommand {
         abstract: "Write the records of a keyspace to standard output.",
         discussion: """
             The export is a snapshot at one version: the newest at the start, or --at. Records are \
-            in the order of their keys. An export may take up to the nodes' --scan-retention, an \
-            hour by default.
+            in the order of their keys. An export may take up to the nodes' --scan-retention, \
+            whose default grows with the cluster.
 
             Each format holds all bytes, and the end of each lifetime as expiresAt. CSV is for \
             spreadsheets: an apostrophe precedes each cell that could run as a formula. \
@@ -77,8 +77,8 @@ struct Export: AsyncParsableCommand {
     private static func incomplete(after error: TenonError) -> TenonError {
         TenonError(
             error.kind, error.outcome,
-            "the export is incomplete, because \(error.message): raise the nodes' "
-                + "--scan-retention, or export parts with --prefix")
+            "the export is incomplete, because \(error.message). If it was too slow, raise the "
+                + "nodes' --scan-retention, or export parts with --prefix")
     }
 
     private func write(
