@@ -102,6 +102,8 @@ extension Store {
             mayHaveForeignTables = true
             manifest = content.manifest
             levels = content.levels
+            // An idle store removes its garbage, and then needs no spans. A busy one replaces them.
+            if memtable.isEmpty { deadSpans = DeadSpans() }
         }
         if let flushed = result.flushedMemtable {
             precondition(frozen?.memtable === flushed, "a flush of another memtable")
