@@ -1,7 +1,8 @@
-import TenonClient
 import TenonCore
 import TenonWire
 import Testing
+
+@testable import TenonClient
 
 /// Long reads, from tablet 2 below the key "m" and from tablet 3.
 @Suite struct BulkReadTests {
