@@ -94,7 +94,7 @@ struct ModelTablet {
             return .written
         case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest,
             .expire, .step,
-            .add, .putExpiring:
+            .add, .putExpiring, .append:
             return .written
         }
     }

@@ -81,6 +81,17 @@ import Testing
         #expect(try rowCount() == 10)
     }
 
+    @Test func `an append gets the default lifetime, and reads no row`() throws {
+        try run(put("a", seconds: 3))
+        try reopen()
+        let key = AppendedKey(prefix: "log/", tieBreaker: 1)
+        let completed = key.completed(at: tablet.nextVersion)
+        try run(
+            .transaction(Transaction(conditions: [], then: [.append(key, value: "1")])),
+            under: LifeCycleTerms(defaultLifetime: .seconds(7)))
+        #expect(try secondsLeft(completed) == 7)
+    }
+
     @Test func `under a hold no value is due`() throws {
         try run(put("a", seconds: 1))
         tablet.wallMilliseconds += 1_000

@@ -68,7 +68,7 @@ struct TabletModel {
                 || (transaction.then + transaction.else).contains { touchesOutside($0) }
         case .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest, .expire,
             .step, .add,
-            .putExpiring:
+            .putExpiring, .append:
             return false
         }
     }
@@ -100,7 +100,7 @@ struct TabletModel {
             return .transaction(version: version, succeeded: succeeded, results: results)
         case .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest, .expire,
             .step, .add,
-            .putExpiring:
+            .putExpiring, .append:
             return .upkeep(version: version)
         case .get:
             return .refused(reason: "a get of its own")

@@ -133,7 +133,7 @@ struct FakeTablet {
         case .transaction(let transaction): return run(transaction)
         case .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest,
             .expire, .step, .add,
-            .putExpiring:
+            .putExpiring, .append:
             preconditionFailure("a workload wrote \(operation)")
         }
     }

@@ -159,7 +159,7 @@ extension Bytes: Hashable, Comparable {
     }
 }
 
-extension Bytes: ExpressibleByStringLiteral, ExpressibleByArrayLiteral {
+extension Bytes: ExpressibleByStringInterpolation, ExpressibleByArrayLiteral {
     /// The UTF-8 form of the literal.
     public init(stringLiteral text: String) { self.init(Array(text.utf8)) }
     /// The bytes of the literal.

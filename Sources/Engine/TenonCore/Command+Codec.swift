@@ -24,6 +24,7 @@
     case merge = 31
     case adjust = 21
     case adjustExpiring = 22
+    case append = 23
 }
 
 /// The fields before the body of a command. Code that needs only these fields does not decode the
@@ -108,6 +109,7 @@ extension Operation {
         case .raiseSessionFloor: .raiseSessionFloor
         case .contentDigest: .contentDigest
         case .putExpiring: .putExpiring
+        case .append: .append
         case .add(let addition) where addition.isShared:
             addition.mayExpire ? .adjustExpiring : .adjust
         case .add(let addition): addition.mayExpire ? .addExpiring : .add
@@ -142,6 +144,9 @@ extension Operation {
             writer.lengthPrefixed(key)
             writer.lengthPrefixed(value)
             writer.uint64(UInt64(lifetime.wholeMilliseconds))
+        case .append(let key, let value):
+            writer.lengthPrefixed(key.template)
+            writer.lengthPrefixed(value)
         case .add(let addition):
             addition.encode(to: &writer)
         case .expire(let expiries):
@@ -185,6 +190,12 @@ extension Operation {
                 key: try reader.key(),
                 value: try reader.lengthPrefixedBytes("value", atMost: Limits.valueBytesMax),
                 lifetime: try reader.lifetime())
+        case .append:
+            guard let key = AppendedKey(template: try reader.key()) else {
+                throw .malformed("the key of an append")
+            }
+            self = .append(
+                key, value: try reader.lengthPrefixedBytes("value", atMost: Limits.valueBytesMax))
         case .add, .addExpiring:
             self = .add(try Addition(from: &reader, mayExpire: kind == .addExpiring))
         case .adjust, .adjustExpiring:
@@ -263,7 +274,7 @@ extension Transaction {
             // recurse.
             switch kind {
             case .put, .delete, .deleteRange, .get, .putExpiring, .add, .addExpiring, .adjust,
-                .adjustExpiring:
+                .adjustExpiring, .append:
                 operations.append(try Operation(kind: kind, from: &reader))
             case .merge, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
                 .contentDigest, .expire,

@@ -34,6 +34,9 @@ package enum Operation: Hashable, Sendable {
     case contentDigest
     /// Sets a key's value inside a transaction. The value expires after `lifetime` (Rule S12).
     case putExpiring(key: Bytes, value: Bytes, lifetime: TimeSpan)
+    /// Sets the value of a new key inside a transaction, after all other steps (Rule S15). Needs
+    /// ``LogicVersion/judging``.
+    case append(AppendedKey, value: Bytes)
     /// Adds to a key's number inside a transaction. In the list `then`, a failed addition counts as
     /// a failed condition.
     indirect case add(Addition)
@@ -43,12 +46,14 @@ package enum Operation: Hashable, Sendable {
     /// A step of a transaction over several tablets (Rule S10).
     indirect case step(CommitStep)
 
-    /// The key of an operation on a single key; nil for all other operations.
+    /// The key of an operation on a single key, or the template of an append; nil for all other
+    /// operations.
     package var key: Bytes? {
         switch self {
         case .put(let key, _, _), .delete(let key, _), .get(let key), .putExpiring(let key, _, _):
             key
         case .add(let addition): addition.key
+        case .append(let key, _): key.template
         case .deleteRange, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
             .contentDigest,
             .expire, .step:

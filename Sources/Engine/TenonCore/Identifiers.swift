@@ -142,7 +142,7 @@ public struct KeyspaceID: NumericIdentifier {
     /// values, and closed keyspaces.
     @inlinable package static var combining: Self { LogicVersion(5) }
     /// Adds the reports of progress and space by which nodes are judged, the obstacles of moves,
-    /// forced orders, and paged tables.
+    /// forced orders, paged tables, and appends.
     @inlinable package static var judging: Self { LogicVersion(6) }
     /// The newest version that this build knows. Only a new cluster begins with this version. In
     /// any other cluster, an operator raises the version (Rule U1).

@@ -60,10 +60,11 @@ extension Operation {
     /// The steps of `then` and of `else`, or the operation itself if it is no transaction.
     package var allSteps: [Operation] { steps?.allSteps ?? [self] }
 
-    /// The key and the value of a put; nil for any other operation.
+    /// The key and the value of a put or an append; nil for any other operation.
     package var pair: (key: Bytes, value: Bytes)? {
         switch self {
         case .put(let key, let value, _), .putExpiring(let key, let value, _): (key, value)
+        case .append(let key, let value): (key.template, value)
         default: nil
         }
     }

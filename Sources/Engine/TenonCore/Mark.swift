@@ -164,6 +164,7 @@ package enum Mark: Int, CaseIterable, Sendable {
     case storeReadRepeated
     case pageLoaded
     case deadSpanSkipped
+    case appendCompleted
     case entriesArchived
     case archivedEntriesSent
     case archivedEntriesRepeated

@@ -324,6 +324,10 @@ package enum PlantedFault: Sendable {
     case shareIgnoresHolders
     /// A sum is written although an open adjustment may commit below its version (Rule S14).
     case sumWrittenEarly
+    /// Reads and watches do not wait for an open append (Rule S15).
+    case readPassesAppend
+    /// An append gets the version of its tablet's vote, not of the commit (Rule S15).
+    case appendKeepsVote
     /// A flush leaves out the committed amounts whose sums are not written yet (Rule S14).
     case waitingAmountsNotFlushed
     /// A linearizable read of a key returns a sum from the middle of a pool (Rule S14).

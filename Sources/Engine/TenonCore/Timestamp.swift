@@ -41,6 +41,24 @@ public struct Timestamp: NumericIdentifier {
     }
 }
 
+extension Timestamp: Codable {
+    /// Decodes a version from its decimal text.
+    public init(from decoder: any Decoder) throws {
+        let container = try decoder.singleValueContainer()
+        guard let number = UInt64(try container.decode(String.self)) else {
+            throw Swift.DecodingError.dataCorruptedError(
+                in: container, debugDescription: "a version must be a decimal number as text")
+        }
+        self.init(number)
+    }
+
+    /// Encodes the version as decimal text, because JavaScript would round a number of this size.
+    public func encode(to encoder: any Encoder) throws {
+        var container = encoder.singleValueContainer()
+        try container.encode(description)
+    }
+}
+
 /// Assigns versions to the writes of a tablet, on the tablet's leader.
 ///
 /// - Invariant: Each new version is above all versions that the clock has assigned or observed

@@ -106,6 +106,7 @@ extension StateMachine {
                 if addition.keepsLifetime { checked.keepsLifetime = true }
             }
             if header.kind == .prepare, steps.deletesRange { checked.logicVersion = .combining }
+            if steps.appends { checked.logicVersion = .judging }
         }
         return checked
     }
@@ -132,7 +133,8 @@ extension StateMachine {
             .refuse,
             .forget:
             guard origin == .leader else { throw .notForClients }
-        case .get, .add, .addExpiring, .adjust, .adjustExpiring, .putExpiring: throw .notForClients
+        case .get, .add, .addExpiring, .adjust, .adjustExpiring, .putExpiring, .append:
+            throw .notForClients
         }
         guard header.terms.isEmpty || origin == .leader else { throw .notForClients }
         guard let session = header.session else {
@@ -151,6 +153,7 @@ extension StateMachine {
         case .put(let key, _, _), .delete(let key, _), .get(let key), .putExpiring(let key, _, _):
             try check(key, in: bounds)
         case .add(let addition): try check(addition.key, in: bounds)
+        case .append(let key, _): try check(key.template, in: bounds)
         case .step(.prepare(let prepare)): try check(.transaction(prepare.part), in: bounds)
         case .deleteRange(let from, let to):
             let interval = KeyInterval(lower: from, upper: to)

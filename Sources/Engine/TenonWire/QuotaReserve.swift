@@ -25,7 +25,7 @@ package enum QuotaReserve {
     private static func addsData(_ step: Operation) -> Bool {
         switch step {
         case .put(let key, let value, _): key.count != 2 || key[0] != 0xFF || value.count > 1_024
-        case .putExpiring, .add: true
+        case .putExpiring, .add, .append: true
         default: false
         }
     }

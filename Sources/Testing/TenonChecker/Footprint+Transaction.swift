@@ -123,7 +123,7 @@ private struct TransactionRun {
             .contentDigest, .expire,
             .step:
             return [self]
-        case .putExpiring, .add: preconditionFailure("no replay supports \(operation)")
+        case .putExpiring, .add, .append: preconditionFailure("no replay supports \(operation)")
         }
         return [done, skipped].filter { $0.footprint.flaw == nil }
     }

@@ -87,7 +87,7 @@ extension HistoryFields {
             return .deleted(found: found)
         case .put, .deleteRange, .transaction, .raiseHistoryFloor, .raiseRulesFloor,
             .raiseSessionFloor, .contentDigest,
-            .expire, .step, .add, .putExpiring:
+            .expire, .step, .add, .putExpiring, .append:
             return .written
         }
     }
@@ -124,7 +124,7 @@ extension Operation {
             .object([.init("op", "deleteRange")] + JSON.range(from: from, to: to))
         case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest,
             .expire, .step,
-            .add, .putExpiring:
+            .add, .putExpiring, .append:
             preconditionFailure("an operation that no history records")
         }
     }

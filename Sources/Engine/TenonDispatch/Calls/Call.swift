@@ -306,6 +306,7 @@ extension Operation {
         case .transaction(let transaction): 64 + transaction.byteCount
         case .get(let key): 32 + key.count
         case .putExpiring(let key, let value, _): 32 + key.count + value.count
+        case .append(let key, let value): 32 + key.template.count + value.count
         case .add(let addition): (addition.mayExpire ? 42 : 32) + addition.key.count
         case .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest, .expire,
             .step:

@@ -94,7 +94,7 @@ package struct KeyRead: Hashable, Sendable {
 
     private init?(step: Operation) {
         switch step {
-        case .put(_, _, .none): return nil
+        case .put(_, _, .none), .append: return nil
         case .putExpiring(let key, _, _): self.init(key, for: .lifetime)
         case .delete(let key, .none):
             self.init(key, for: .version)
@@ -127,7 +127,7 @@ package struct KeyRead: Hashable, Sendable {
     {
         switch header.kind {
         case .put: return try reader.uint8() != 0 || !header.terms.isEmpty
-        case .adjust, .adjustExpiring: return false
+        case .adjust, .adjustExpiring, .append: return false
         case .delete, .transaction, .prepare, .expire: return true
         case .merge, .deleteRange, .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
             .contentDigest, .add, .addExpiring, .putExpiring, .commit, .abort, .refuse, .forget:

@@ -345,7 +345,7 @@ extension StateMachine {
             return .written(version: version)
         case .step(let step):
             return try runStep(step, of: session, wanting: wanted, at: version, run)
-        case .get, .put, .delete, .putExpiring, .add:
+        case .get, .put, .delete, .putExpiring, .add, .append:
             throw .malformed("a step of a transaction is no command of its own")
         }
     }

@@ -55,9 +55,14 @@ extension StateMachine {
     // MARK: Commands
 
     /// Removes the expiry that a key has, and records `expiry` unless it is nil.
-    func replaceExpiry(of key: Bytes, by expiry: Expiry?, at version: Timestamp, _ run: EntryRun) {
+    ///
+    /// - Parameter isNew: whether the key is appended, so that its row was not read.
+    func replaceExpiry(
+        of key: Bytes, by expiry: Expiry?, at version: Timestamp, isNew: Bool = false,
+        _ run: EntryRun
+    ) {
         guard expiries.mayExist || expiry != nil else { return }
-        var lifetime = run.reads.lifetimeRow(of: key, in: store)
+        var lifetime = isNew ? LifetimeRow(of: key, nil) : run.reads.lifetimeRow(of: key, in: store)
         let old = exchange(&lifetime.expiry, with: logic >= .aging ? expiry : nil)
         if let old, old != expiry { store.delete(row(of: old), at: version) }
         if old != lifetime.expiry { write(lifetime, of: key, at: version) }

@@ -11,6 +11,7 @@ extension StateMachine {
     func runTransaction(
         _ transaction: Transaction, at version: Timestamp, _ run: EntryRun
     ) -> Outcome? {
+        if let refusal = refusal(ofAppendsIn: transaction, at: version) { return refusal }
         // An adjustment of a key without holders is a plain addition.
         let shares = transactions.sums.isEmpty ? [] : LockRequest(.transaction(transaction)).shares
         guard let verdict = transactions.sums.decide(shares, begin: { _ in nil }) else {
@@ -74,13 +75,25 @@ extension StateMachine {
         return .refused(reason: "the transaction's answers are over \(bytesMax) B")
     }
 
+    /// Returns the refusal of a transaction with an append whose key could lie outside the tablet.
+    /// Only an operator's split puts a border among the future keys of a sequence.
+    func refusal(ofAppendsIn transaction: Transaction, at version: Timestamp) -> Outcome? {
+        for case .append(let key, _) in transaction.allSteps
+        where key.completed(at: version) < bounds.lower || version >= AppendedKey.versionLimit {
+            return .refused(
+                reason: "tablet \(tablet) begins among the future keys of an append: merge it "
+                    + "into the tablet before it")
+        }
+        return nil
+    }
+
     /// Carries out the writes of a transaction at `version`, and records their expiries.
     ///
     /// - Parameter command: the version of the running command, which is not below `version`.
     func write(
         _ writes: [PlannedWrite], at version: Timestamp, by command: Timestamp, _ run: EntryRun
     ) {
-        for (place, planned) in writes.enumerated() {
+        for (place, planned) in writes.completingAppends(at: version).enumerated() {
             write(planned.key, planned.value, at: version, isLate: version < command)
             guard planned.replacesExpiry else { continue }
             let expiry = planned.lifetime.map {
@@ -88,7 +101,7 @@ extension StateMachine {
                     due: $0.due(after: version), recordedAt: command, place: UInt16(place),
                     key: planned.key, version: version)
             }
-            replaceExpiry(of: planned.key, by: expiry, at: command, run)
+            replaceExpiry(of: planned.key, by: expiry, at: command, isNew: planned.isAppend, run)
         }
     }
 }
@@ -102,6 +115,8 @@ struct TransactionPlan {
     var defaultLifetime: PlannedWrite.Lifetime?
     /// The writes of single keys.
     private var writes: [PlannedWrite] = []
+    /// The appends, which no other step can see.
+    private var appends: [PlannedWrite] = []
     /// The range deletes. The place of a deletion is the number of earlier writes.
     private(set) var deleted = DeletedRanges()
     private(set) var answers = PlannedAnswers()
@@ -118,10 +133,11 @@ struct TransactionPlan {
         self.version = version
     }
 
-    /// The last write of each key, unless a later step deletes a range with the key.
+    /// The last write of each key, unless a later step deletes a range with the key. The appends
+    /// follow.
     var finalWrites: [PlannedWrite] {
-        if writes.indices.allSatisfy(isFinal) { return writes }
-        return writes.indices.filter(isFinal).map { writes[$0] }
+        if appends.isEmpty, writes.indices.allSatisfy(isFinal) { return writes }
+        return writes.indices.filter(isFinal).map { writes[$0] } + appends
     }
 
     private func isFinal(_ place: Int) -> Bool {
@@ -140,6 +156,11 @@ struct TransactionPlan {
             append(PlannedWrite(key: key, value: value, lifetime: defaultLifetime), .written)
         case .putExpiring(let key, let value, let lifetime):
             append(PlannedWrite(key: key, value: value, lifetime: .span(lifetime)), .written)
+        case .append(let key, let value):
+            appends.append(
+                PlannedWrite(
+                    key: key.template, value: value, lifetime: defaultLifetime, isAppend: true))
+            answers.append(.written)
         case .add(let addition): add(addition)
         case .delete(let key, let condition):
             if fails(condition, key) { return }

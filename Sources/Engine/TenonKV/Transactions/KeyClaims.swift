@@ -54,6 +54,8 @@ package struct KeyClaims {
             || request.shares.contains { isClaimed($0.key) { $0.writes + $0.reads > 0 } }
             || request.writes.contains { isClaimed($0) { $0 != Counts() } }
             || request.hasRanges && conflicts(withRangesOf: request)
+            || rangeCount > 0
+                && request.sequences.contains { scanned.overlaps($0) || deleted.overlaps($0) }
     }
 
     private func isClaimed(_ key: Bytes, where isConflict: (Counts) -> Bool) -> Bool {

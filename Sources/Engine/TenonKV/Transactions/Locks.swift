@@ -18,6 +18,8 @@ package struct LockRequest: Hashable, Sendable {
     package private(set) var ranges: [KeyInterval] = []
     /// The ranges that the command has scanned. They are sorted, and do not overlap.
     package private(set) var scanned: [KeyInterval] = []
+    /// The appends of the command. Their templates are among ``writes`` (Rule S15).
+    private(set) var appends: [AppendedKey] = []
 
     /// The number of keys that scans count for, because their check visits all written keys.
     private static let scanWeight = 64
@@ -30,6 +32,9 @@ package struct LockRequest: Hashable, Sendable {
 
     package var sharedKeys: [Bytes] { shares.map(\.key) }
     package var hasRanges: Bool { !ranges.isEmpty || !scanned.isEmpty }
+
+    /// The sequences of the appends, as a normal list.
+    var sequences: [KeyInterval] { appends.isEmpty ? [] : appends.map(\.sequence).merged() }
 
     /// Calls `body` once for each key.
     package func forEachKey(_ body: (Bytes, LockMode) -> Void) {
@@ -104,8 +109,10 @@ package struct LockRequest: Hashable, Sendable {
     }
 
     package init(
-        reads: [Bytes], writes: [Bytes], scanned: [KeyInterval] = [], ranges: [KeyInterval] = []
+        reads: [Bytes], writes: [Bytes], scanned: [KeyInterval] = [], ranges: [KeyInterval] = [],
+        appends: [AppendedKey] = []
     ) {
+        self.appends = appends
         self.ranges = ranges
         self.scanned = scanned
         self.reads = reads
@@ -116,6 +123,9 @@ package struct LockRequest: Hashable, Sendable {
         switch operation {
         case .get(let key): reads.append(key)
         case .deleteRange(let from, let to): ranges.append(KeyInterval(lower: from, upper: to))
+        case .append(let key, _):
+            appends.append(key)
+            writes.append(key.template)
         default: if let key = operation.key { writes.append(key) }
         }
     }
@@ -130,6 +140,7 @@ package struct LockTable {
     private var keys = SlotTable<Bytes, KeyLock>()
     /// The shared locks, with their numbers.
     var sums = SharedSums()
+    var appends = AppendLocks()
     private var scanners = RangeLocks()
     private var deleters = RangeLocks()
 
@@ -178,6 +189,7 @@ package struct LockTable {
             sums.addHolders(of: key, to: &holders)
         }
         if rangeCount > 0 { holders.formUnion(rangeHolders(against: request)) }
+        appends.addHolders(against: request, to: &holders)
         guard request.hasRanges else { return holders }
         sums.addHolders(to: &holders) { request.rangesExclude($0, in: .share) }
         for slot in keys.slots {
@@ -192,15 +204,16 @@ package struct LockTable {
     /// A scanned range excludes writers, and a deleted range also readers.
     private func rangeHolders(against request: LockRequest) -> [TransactionID] {
         let written = request.writes + request.sharedKeys
-        let holders = scanners.holders(of: written, or: request.ranges)
+        let changed = (request.ranges + request.sequences).merged()
+        let holders = scanners.holders(of: written, or: changed)
         guard deleters.count > 0 else { return holders }
-        let ranges = (request.ranges + request.scanned).merged()
+        let ranges = (changed + request.scanned).merged()
         return holders + deleters.holders(of: written + request.reads, or: ranges)
     }
 
     /// Returns the work of checking the ranges of `operation`, as bytes that take as long to write.
     func workBytes(of operation: Operation) -> Int {
-        let count = keys.count + sums.count + rangeCount
+        let count = keys.count + sums.count + appends.count + rangeCount
         guard count > 0 else { return 0 }
         func deletesRange(_ step: Operation) -> Bool {
             if case .deleteRange = step { true } else { false }
@@ -216,7 +229,7 @@ package struct LockTable {
 
     func isLocked(_ key: Bytes) -> Bool {
         keys.contains(key) || sums.pool(of: key) != nil || scanners.contains(key)
-            || deleters.contains(key)
+            || deleters.contains(key) || appends.appender(of: key) != nil
     }
 
     func writer(of key: Bytes) -> TransactionID? {

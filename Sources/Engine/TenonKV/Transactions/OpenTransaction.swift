@@ -21,6 +21,12 @@ struct PlannedWrite: Hashable {
     var value: Bytes?
     /// Nil for a value that never expires.
     var lifetime: Lifetime?
+    /// Whether the write is an append. Until its commit, ``key`` is a template.
+    var isAppend = false
+
+    private static let appendFlag: UInt8 = 0x80
+
+    var appendedKey: AppendedKey? { isAppend ? AppendedKey(template: key) : nil }
 
     /// Whether the write removes the key's old expiry. A plain put reads nothing, so it cannot.
     var replacesExpiry: Bool { value == nil || lifetime != nil }
@@ -29,21 +35,24 @@ struct PlannedWrite: Hashable {
 
     /// A copy that does not keep its log entry in memory.
     var compacted: PlannedWrite {
-        PlannedWrite(key: key.compacted(), value: value?.compacted(), lifetime: lifetime)
+        PlannedWrite(
+            key: key.compacted(), value: value?.compacted(), lifetime: lifetime, isAppend: isAppend)
     }
 
-    /// Layout: key · (flag 1, value) · kind 1 · (1: milliseconds 8 | 2: due time 8).
+    /// Layout: key · (flag 1, value) · kind 1 · (1: milliseconds 8 | 2: due time 8). Bit 7 of the
+    /// kind marks an append.
     fileprivate func encode(to writer: inout ByteWriter) {
         writer.lengthPrefixed(key)
         writer.flag(value != nil)
         if let value { writer.lengthPrefixed(value) }
+        let flag = isAppend ? Self.appendFlag : 0
         switch lifetime {
-        case nil: writer.uint8(0)
+        case nil: writer.uint8(flag)
         case .span(let span):
-            writer.uint8(1)
+            writer.uint8(flag | 1)
             writer.uint64(UInt64(span.wholeMilliseconds))
         case .until(let due):
-            writer.uint8(2)
+            writer.uint8(flag | 2)
             writer.identifier(due)
         }
     }
@@ -53,13 +62,32 @@ struct PlannedWrite: Hashable {
         if try reader.flag("value") {
             write.value = try reader.lengthPrefixedBytes("value", atMost: Limits.valueBytesMax)
         }
-        switch try reader.uint8() {
+        let byte = try reader.uint8()
+        write.isAppend = byte & appendFlag != 0
+        guard write.isAppend == (write.appendedKey != nil) else {
+            throw .malformed("the key of an append")
+        }
+        switch byte & ~appendFlag {
         case 0: break
         case 1: write.lifetime = .span(try reader.lifetime())
         case 2: write.lifetime = .until(try reader.identifier(Timestamp.self))
         case let kind: throw .unknownKind(field: "lifetime", value: UInt64(kind))
         }
         return write
+    }
+}
+
+extension [PlannedWrite] {
+    /// Returns the writes with the keys of a commit at `version`. Of equal keys, the last counts.
+    func completingAppends(at version: Timestamp) -> [PlannedWrite] {
+        guard last?.isAppend == true else { return self }
+        reached(.appendCompleted)
+        var seen: Set<Bytes> = []
+        return reversed().compactMap { planned in
+            var completed = planned
+            completed.key = planned.appendedKey?.completed(at: version) ?? planned.key
+            return seen.insert(completed.key).inserted ? completed : nil
+        }.reversed()
     }
 }
 
@@ -114,11 +142,12 @@ final class LockedPlan: Sendable {
             otherwise: deletions.otherwise.map { $0.compacted() })
         let deleted = self.deletions.then + self.deletions.otherwise
         let ranges = deleted.isEmpty || isPlanted(.deletedRangeUnlocked) ? [] : deleted.merged()
-        self.locks = LockRequest(
-            reads: locks.reads.map { $0.compacted() }, writes: locks.writes.map { $0.compacted() },
-            scanned: scanned, ranges: ranges)
         self.then = then.map(\.compacted)
         self.otherwise = otherwise.map(\.compacted)
+        self.locks = LockRequest(
+            reads: locks.reads.map { $0.compacted() }, writes: locks.writes.map { $0.compacted() },
+            scanned: scanned, ranges: ranges,
+            appends: self.then.compactMap(\.appendedKey) + self.otherwise.compactMap(\.appendedKey))
         var bytes = 0
         for key in locks.reads { bytes += Self.keyOverheadBytes + key.count }
         for key in locks.writes { bytes += Self.keyOverheadBytes + key.count }
@@ -151,8 +180,12 @@ struct OpenTransaction {
     func writes(in interval: KeyInterval) -> Bool {
         if shares.contains(where: { interval.contains($0.key) }) { return true }
         guard let plan else { return false }
+        if !plan.locks.appends.isEmpty, isPlanted(.readPassesAppend) { return false }
         return plan.locks.writes.contains(where: interval.contains)
             || plan.locks.ranges.overlaps(interval)
+            || plan.locks.appends.contains {
+                !$0.candidates(from: vote.version).clipped(to: interval).isEmpty
+            }
     }
 
     /// Layout: header · vote · read keys · written keys · two lists of writes. Each list begins

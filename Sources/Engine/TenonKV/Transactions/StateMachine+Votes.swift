@@ -49,7 +49,9 @@ extension StateMachine {
         let otherwise = plan(part.else, at: version, run)
         var answers = then?.answers ?? PlannedAnswers()
         answers.append(contentsOf: otherwise.answers)
-        if let refusal = refusal(ofAnswers: answers.bytes, run) {
+        if let refusal = refusal(ofAnswers: answers.bytes, run)
+            ?? refusal(ofAppendsIn: part, at: version)
+        {
             events.append(.declined(header))
             return refusal
         }
@@ -125,7 +127,8 @@ extension StateMachine {
             throw .malformed("a commit at \(decision.version) after a vote at \(vote.version)")
         }
         if let plan = transactions.open[slot].plan {
-            let writes = decision.succeeded ? plan.then : plan.otherwise
+            var writes = decision.succeeded ? plan.then : plan.otherwise
+            if isPlanted(.appendKeepsVote) { writes = writes.completingAppends(at: vote.version) }
             // The entry does not name the keys, so their rows were not looked up before.
             let rows = expiries.mayExist ? writes.filter(\.replacesExpiry) : []
             guard run.reads.demand(rows.map { LifetimeRow.key(of: $0.key) }, in: self) else {
@@ -252,8 +255,8 @@ extension StateMachine {
             locks.writer(of: key).flatMap { transactions.vote(of: $0) }
                 ?? transactions.sums.firstHolder(of: key)?.vote
         }
-        let deleting = locks.rangeDeleters(of: keys).compactMap { transactions.vote(of: $0) }
-        return (votes + deleting).min()
+        let others = locks.rangeDeleters(of: keys) + keys.compactMap(locks.appends.appender)
+        return (votes + others.compactMap { transactions.vote(of: $0) }).min()
     }
 
     /// Returns the pool of the shared lock on `key`; nil if the key has no such lock.

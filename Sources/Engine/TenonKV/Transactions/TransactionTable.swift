@@ -71,6 +71,7 @@ struct TransactionTable {
             "tablet \(tablet) votes twice for write \(id.sequence)")
         openBytes += transaction.byteCount
         if let plan = transaction.plan { locks.lock(plan.locks, for: id) }
+        locks.appends.add(transaction)
         locks.sums.hold(transaction.shares, for: id, vote: transaction.vote.version, since: since)
         noteChange(of: id)
     }
@@ -84,6 +85,7 @@ struct TransactionTable {
         openBytes -= transaction.byteCount
         precondition(openBytes >= 0, "open transactions of \(openBytes) B")
         if let plan = transaction.plan { locks.unlock(plan.locks, of: id) }
+        locks.appends.remove(transaction)
         if let decision { commits.findOrAdd(id, (transaction.header, decision)) }
         noteChange(of: id)
         let version = decision?.succeeded == true ? decision?.version : nil

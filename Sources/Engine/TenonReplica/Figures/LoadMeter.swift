@@ -38,7 +38,8 @@ struct LoadMeter {
         // If the rate jumps, the stride follows within the window.
         stride = max(stride, requests / KeySamples.perSecond)
         nextSample = requests + 1 + Int(random.below(UInt64(2 * stride - 1)))
-        let keys = LoadMeter.keys(of: body)
+        // A border at a template would lie among the future keys of its sequence (Rule S15).
+        let keys = LoadMeter.keys(of: body).map { AppendedKey(template: $0)?.sequence.lower ?? $0 }
         guard let lowest = keys.min(), let highest = keys.max() else { return }
         func beginning(_ key: Bytes) -> Bytes { key[0..<min(key.count, keyBytesMax)].compacted() }
         samples.add(beginning(lowest)...beginning(highest))

@@ -132,6 +132,13 @@ enum Permission {
             }.first
         case .putExpiring(let key, _, _):
             return rights.allows(.write, key, in: keyspace) ? nil : lacks(.write)
+        case .append(let key, _):
+            let keys = key.sequence
+            guard rights.allows(.write, from: keys.lower, to: keys.upper, in: keyspace) else {
+                return lacks(.write)
+            }
+            // The client reads the template to learn that the tablet has applied the commit.
+            return rights.allows(.read, key.template, in: keyspace) ? nil : lacks(.read)
         case .add(let addition):
             return denial(of: .delete(key: addition.key, condition: .present), in: keyspace, rights)
         case .step(.prepare(let prepare)):

@@ -73,7 +73,7 @@ extension Operation {
         case .transaction, .step: "transaction"
         case .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest,
             .expire, .add,
-            .putExpiring:
+            .putExpiring, .append:
             "write"
         }
     }

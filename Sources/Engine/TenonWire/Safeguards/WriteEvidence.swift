@@ -71,7 +71,7 @@ package struct WriteEvidence: Hashable, Sendable, WireValue {
             }
             if let key = step.pair?.key {
                 let isReplaced = changed.contains(key) || cleared.contains { $0.contains(key) }
-                marks.append(hasRun == false || isReplaced)
+                marks.append(hasRun == false || isReplaced && step.appendedKey == nil)
             }
             switch step {
             case .put(let key, _, let condition), .delete(let key, let condition):

@@ -28,7 +28,10 @@ package struct ProofSearch {
 
     package init(for value: StoredValue, of key: Bytes, in keyspace: String, _ client: TenonClient)
     {
-        (self.client, self.keyspace, self.key, self.value) = (client, keyspace, key, value)
+        (self.client, self.keyspace, self.value) = (client, keyspace, value)
+        // The client of an append has signed the key without its version.
+        let isAppended = AppendedKey.version(of: key) == value.version
+        self.key = isAppended ? AppendedKey(completedAs: key)?.template ?? key : key
     }
 
     /// Returns the proof; nil if the log has no signed put of the value.
