@@ -38,5 +38,6 @@ package enum WorkloadCatalogue {
         (LedgerWorkload.name, { LedgerWorkload($0) }),
         (PaydayWorkload.name, { PaydayWorkload($0) }),
         (BookingWorkload.name, { BookingWorkload($0) }),
+        (AppendWorkload.name, { AppendWorkload($0) }),
     ]
 }

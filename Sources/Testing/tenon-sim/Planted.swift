@@ -264,6 +264,7 @@
                 "transactions"
             case .purgeDropsNeededTombstone, .purgePassesFloor, .garbageIgnored: "aging"
             case .shareIgnoresHolders, .sumWrittenEarly: "payday"
+            case .readPassesAppend, .appendKeepsVote: "appends"
             case .splitWhileOpen: "participants"
             case .phantomPasses, .rangeLocksLeftOut: "phantoms"
             case .clientTimeGuessed, .answersUnbounded, .strangerEndsNode: ScenarioCatalogue.wide
@@ -280,6 +281,7 @@
             case .stuckMoveStays: [.movesEnd]
             case .purgeDropsNeededTombstone, .purgePassesFloor: [.recordsExact]
             case .garbageIgnored: [.garbageGoes]
+            case .readPassesAppend, .appendKeepsVote: [.appendOrder]
             case .refusedInMemory, .commitForgottenEarly, .sessionForgetsNo, .sharedLocksLeftOut,
                 .readPassesLock, .splitWhileOpen:
                 [.noCycles, .bankTotal]

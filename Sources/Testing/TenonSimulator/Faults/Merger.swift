@@ -53,7 +53,10 @@ final class Merger {
         if !rooms.isEmpty, draws.happens(percent: 85) {
             // The workloads have from two to 24 keys in a room.
             let highest: UInt64 = draws.pick([1, 4, 4, 23])
-            return draws.pick(rooms).key(1 + Int(draws.below(highest)))
+            let (room, number) = (draws.pick(rooms), 1 + Int(draws.below(highest)))
+            // A few borders lie among the future keys of a sequence.
+            let time = Timestamp(cluster.wallTime.later(by: .milliseconds(number > 4 ? 200 : 0)))
+            return AppendWorkload.border(in: room, at: time) ?? room.key(number)
         }
         let lower = draws.pick(InitialDirectory.tablets(count: cluster.options.tabletCount)).lower
         return KeyRoom.border(of: draws.pick(WorkloadCatalogue.general), inTabletFrom: lower)

@@ -22,6 +22,7 @@ struct Chronicle {
         (.quotaRefused, .quotas), (.valueExpired, .lifetimes), (.staleReadServed, .staleReads),
         (.deadVoterReplaced, .repairs), (.heartbeatsShared, .sharedHeartbeats),
         (.pageLoaded, .pages), (.deadSpanSkipped, .deadSpans), (.archivedEntriesSent, .archive),
+        (.appendCompleted, .appends),
     ]
 
     /// Takes a node's directory after each turn, so that no border is missed.

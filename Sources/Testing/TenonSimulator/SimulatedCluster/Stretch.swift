@@ -157,6 +157,7 @@ extension Stretch {
         case .get(let key): .get(key: self.key(key))
         case .putExpiring(let key, let value, let lifetime):
             .putExpiring(key: self.key(key), value: self.value(value), lifetime: lifetime)
+        case .append(let key, let value): .append(key, value: self.value(value))
         case .add(let addition): .add(self.addition(addition))
         case .transaction(let transaction): .transaction(self.transaction(transaction))
         case .step(.prepare(let prepare)):

@@ -29,7 +29,8 @@ struct CombinedDrawing {
     private static let distances: [Choice] = [
         (.roundTripMilliseconds, 20, [30, 120, 300]), (.rerouteMilliseconds, 50, [700, 3_000]),
     ]
-    private static let workloads: [Choice] = Setting.workloads.map { ($0, 40, [1]) }
+    /// The appends have a generator of their own.
+    private static let workloads: [Choice] = Setting.workloads.dropLast().map { ($0, 40, [1]) }
 
     private static let lines: [Choice] = [
         (.lineKilobits, 100, [2_000, 5_000]), (.bufferMilliseconds, 70, [5, 200, 1_000]),
@@ -59,6 +60,8 @@ struct CombinedDrawing {
         if setting[.cities] == nil, hosts.happens(percent: 15) {
             setting[.hosts] = hosts.pick([112, 113, 222])
         }
+        var appends = SeededGenerator(seed: seed ^ 0x0A99_E2D5)
+        if appends.happens(percent: 30) { setting[.appends] = 1 }
         var scenario = base.with(setting)
         drawing.addFaults(to: &scenario)
         var file = drawing.file(of: scenario)

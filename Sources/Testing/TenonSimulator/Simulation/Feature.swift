@@ -48,6 +48,8 @@ package enum Feature: String, Sendable, CaseIterable {
     case deadSpans = "dead-spans"
     /// A follower was sent entries from the archive.
     case archive
+    /// A tablet has completed the key of an append.
+    case appends
 
     /// Returns the names of all pairs among `features`, such as `threads+merges`.
     package static func pairs(among features: [Feature]) -> [String] {

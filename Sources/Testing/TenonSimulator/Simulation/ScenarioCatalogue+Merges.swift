@@ -33,6 +33,16 @@ extension ScenarioCatalogue {
         return scenario
     }()
 
+    static let appends: Scenario = {
+        var scenario = merges
+        scenario.name = "appends"
+        scenario.summary = "Appends beside scans, watches, backups, restores, splits and merges."
+        scenario.mix.weights += [(.clockDrift, 4)]
+        (scenario.tabletCount, scenario.span) = (3, .seconds(8))
+        scenario.workloads = [AppendWorkload.name]
+        return scenario.with(Setting([.mergeMilliseconds: 600, .innerCuts: 1]))
+    }()
+
     static let collectors: Scenario = {
         var scenario = merges
         scenario.name = "collectors"

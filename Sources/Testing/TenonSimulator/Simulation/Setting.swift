@@ -96,7 +96,7 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     /// The time after which each of these round trips changes, in ms.
     case rerouteMilliseconds = "reroute-ms"
     /// 1 adds the workload of this name.
-    case lifetimes, stale, ledger, payday, bookings, exports
+    case lifetimes, stale, ledger, payday, bookings, exports, appends
 }
 
 /// The changed dimensions of a scenario. The seed draws most settings. Replay files contain the
@@ -137,7 +137,9 @@ package struct Setting: Hashable, Sendable, CustomStringConvertible {
 /// The effects of a setting on a scenario and on the options of a cluster.
 extension Setting {
     /// The dimensions that add the workload of their name.
-    static let workloads: [Dimension] = [.lifetimes, .stale, .ledger, .payday, .bookings, .exports]
+    static let workloads: [Dimension] = [
+        .lifetimes, .stale, .ledger, .payday, .bookings, .exports, .appends,
+    ]
 
     var hasInnerCuts: Bool { self[.innerCuts] == 1 && self[.keyBytes] == nil }
 
