@@ -227,7 +227,7 @@ extension FakeCluster.State {
             return .transaction(version: now, succeeded: holds, results: results)
         case .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest,
             .expire, .step, .add,
-            .putExpiring:
+            .putExpiring, .append:
             return .refused(reason: "no write")
         }
     }

@@ -1,4 +1,6 @@
+import Glibc
 import NIOCore
+import TenonCore
 import Testing
 
 @testable import TenonClient
@@ -20,6 +22,30 @@ import Testing
         }
         let errors = String(decoding: result.standardErrorContent, as: UTF8.self)
         #expect(!errors.contains("EventLoop"))
+    }
+
+    @Test func `A released client closes its connections, and gives its thread back`() async {
+        await #expect(processExitsWith: .success) {
+            let nodes = try await FakeCluster()
+            let endpoints = try nodes.endpoints.map { try Endpoint($0) }
+            /// Uses a client, and returns only its event loop.
+            func useClient() async throws -> any EventLoop {
+                let tenon = try TenonClient(endpoints: endpoints)
+                try await tenon.keyspace("default").put("a", "1")
+                return tenon.loop.eventLoop
+            }
+            func countSockets() -> Int {
+                (0..<1_024).count { descriptor in
+                    var status = stat()
+                    return unsafe fstat(Int32(descriptor), &status) == 0
+                        && status.st_mode & S_IFMT == S_IFSOCK
+                }
+            }
+            let before = countSockets()
+            let thread = try await useClient()
+            for _ in 0..<20 { #expect(try await useClient() === thread) }
+            #expect(try await Polling.holds(within: .seconds(60)) { countSockets() == before })
+        }
     }
 
     @Test func `A new client gets the thread of a closed client, never of an open one`() async {

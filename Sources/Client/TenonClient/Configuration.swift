@@ -55,6 +55,11 @@ extension TenonClient {
 
         /// Returns the time by which certificates are checked; nil for this machine's clock.
         package var certificateTime: (@Sendable () -> WallTime)?
+        /// Returns whether a transaction's closure must run again although nothing has conflicted.
+        /// The client asks once before each commit. Only tests in memory set this.
+        package var rerunsClosure: (@Sendable () -> Bool)?
+        /// The way to the nodes; nil for sockets.
+        package var transport: (any Transport)?
 
         /// Makes the client act as the principal of a service token from
         /// `tenon access token create`. The client still needs a certificate.

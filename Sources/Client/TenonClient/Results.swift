@@ -54,6 +54,9 @@ public struct DeleteResult: Hashable, Sendable {
 
     /// The version of the deletion.
     public var version: Version { at.version }
+
+    /// Creates a result, for example in a test.
+    public init(found: Bool, at: Point) { (self.found, self.at) = (found, at) }
 }
 
 /// The result of the deletion of a range, which is one atomic write for each tablet.
@@ -65,6 +68,9 @@ public struct RangeDeletion: Hashable, Sendable {
     public var at: Point
     /// The highest version of the deletions.
     public var version: Version { at.version }
+
+    /// Creates a result, for example in a test.
+    public init(points: [Point], at: Point) { (self.points, self.at) = (points, at) }
 }
 
 /// The result of a transaction.
@@ -78,6 +84,11 @@ public struct TransactionResult: Hashable, Sendable {
 
     /// The version of the transaction.
     public var version: Version { at.version }
+
+    /// Creates a result, for example in a test.
+    public init(succeeded: Bool, results: [OperationResult], at: Point) {
+        (self.succeeded, self.results, self.at) = (succeeded, results, at)
+    }
 }
 
 /// A key with its value, as a scan returns it.
@@ -107,4 +118,9 @@ public struct ScanPage: Hashable, Sendable {
     public let at: Point
     /// The age of the data.
     public let age: ReadAge
+
+    /// Creates a page, for example in a test.
+    public init(items: [Item], next: ScanToken?, at: Point, age: ReadAge = .newest) {
+        (self.items, self.next, self.at, self.age) = (items, next, at, age)
+    }
 }

@@ -108,6 +108,14 @@ public final class TenonClient: Sendable {
         taskExecutor = loop.executor
     }
 
+    deinit {
+        guard ending.withLock({ $0 == nil }) else { return }
+        // The program's own event loop may have stopped, so an unused client does not touch it.
+        if loop.hasHadCalls { loop.shutdown {} }
+        // The loop runs its tasks in order, so the next client begins after this shutdown.
+        if isLoopBorrowed { ClientThreads.giveBack(loop.eventLoop) }
+    }
+
     /// Returns a new client of the same cluster, with the same settings and its own connections.
     package func sibling(sharingThread: Bool = false) throws -> TenonClient {
         try TenonClient(
@@ -123,6 +131,9 @@ public final class TenonClient: Sendable {
     ///
     /// With ``Configuration/eventLoopGroup``, the call also waits for connections that are being
     /// opened, at most for ``Configuration/connectTimeout``. Then the group can stop.
+    ///
+    /// A client also closes when the program releases it and all its keyspaces. Nothing can wait
+    /// for that end, so a client on your own group always needs this call.
     public func shutdown() async {
         let task = ending.withLock { ending in
             let task =

@@ -1,3 +1,4 @@
+public import FoundationEssentials
 public import TenonCore
 
 /// The error of a failed call.
@@ -34,6 +35,10 @@ public struct TenonError: Error, Hashable, Sendable {
         public static let historyGone = Kind(description: "historyGone")
         /// A stored value is not of the type that the caller asked for.
         public static let malformedValue = Kind(description: "malformedValue")
+        /// Another record of a table has this ID, or this value of a unique index.
+        public static let notUnique = Kind(description: "notUnique")
+        /// Another request has already run under the key of a transaction that runs once.
+        public static let keyReused = Kind(description: "keyReused")
         /// The client lacks a valid certificate, or the right for this request.
         public static let denied = Kind(description: "denied")
         /// The calling task was cancelled.
@@ -65,6 +70,9 @@ public struct TenonError: Error, Hashable, Sendable {
     public let at: Point?
     /// For ``Kind/overloaded``: the pause before the next attempt.
     public let retryAfter: Duration?
+    /// The key whose condition, bound or unique rule has stopped a transaction's closure, or a call
+    /// of ``Keyspace/apply(if:then:timeout:)``; nil for other errors.
+    public var failedKey: Bytes?
 
     /// Creates an error, for example in a test.
     public init(
@@ -79,6 +87,15 @@ public struct TenonError: Error, Hashable, Sendable {
         self.retryAfter = retryAfter
     }
 
+    /// Returns this error with its ``failedKey``.
+    func naming(_ key: Bytes?) -> TenonError {
+        var error = self
+        error.failedKey = key
+        return error
+    }
+
+    static let cancellation = TenonError(.cancelled, .notApplied, "the calling task was cancelled")
+
     /// The same error after an attempt that may have taken effect.
     var withUnknownOutcome: TenonError {
         TenonError(kind, .unknown, message, current: current, at: at, retryAfter: retryAfter)
@@ -91,4 +108,9 @@ extension TenonError: CustomStringConvertible {
         let warning = outcome == .unknown ? " (the write may have taken effect)" : ""
         return "\(kind): \(message)\(warning)"
     }
+}
+
+extension TenonError: LocalizedError {
+    /// The same text as ``description``.
+    public var errorDescription: String? { description }
 }

@@ -13,6 +13,16 @@ public import TenonCore
 public protocol BytesConvertible {
     /// The bytes that Tenon stores. Keys are sorted by these bytes.
     var tenonBytes: Bytes { get }
+    /// The keys that have this value as their prefix.
+    var prefixRange: ScanRange { get }
+}
+
+extension BytesConvertible {
+    /// All keys that begin with ``tenonBytes``.
+    public var prefixRange: ScanRange {
+        let from = tenonBytes
+        return ScanRange(from: from, to: from.prefixSuccessor)
+    }
 }
 
 extension Bytes: BytesConvertible {

@@ -78,6 +78,13 @@ extension TransactionScope {
     ) throws {
         put(key, try Bytes(json: value), expiresIn: lifetime)
     }
+
+    /// Appends a value as JSON, like ``append(to:_:)``.
+    ///
+    /// - Throws: ``TenonError/Kind/invalid`` if `value` cannot be encoded.
+    public func append(to prefix: some BytesConvertible, json value: some Encodable) throws {
+        append(to: prefix, try Bytes(portableJSON: value))
+    }
 }
 
 extension TransactionStep {
@@ -104,7 +111,18 @@ extension Bytes {
     ///
     /// - Throws: ``TenonError/Kind/invalid`` if `value` cannot be encoded.
     public init(json value: some Encodable) throws {
+        try self.init(json: value, dates: .deferredToDate)
+    }
+
+    /// Encodes a value like ``init(json:)``, but its dates as text of RFC 3339, in milliseconds.
+    /// Tables, appends and queues store their values in this form.
+    public init(portableJSON value: some Encodable) throws {
+        try self.init(json: value, dates: Date.encodingAsText)
+    }
+
+    private init(json value: some Encodable, dates: JSONEncoder.DateEncodingStrategy) throws {
         let encoder = JSONEncoder()
+        encoder.dateEncodingStrategy = dates
         encoder.outputFormatting = .sortedKeys
         do {
             self.init(Array(try encoder.encode(value)))
@@ -118,8 +136,10 @@ extension Bytes {
     ///
     /// - Throws: ``TenonError/Kind/malformedValue`` if the bytes are not JSON of this type.
     public func decoded<Value: Decodable>(as type: Value.Type) throws -> Value {
+        let decoder = JSONDecoder()
+        decoder.dateDecodingStrategy = Date.decodingBothForms
         do {
-            return try JSONDecoder().decode(type, from: Data(array))
+            return try decoder.decode(type, from: Data(array))
         } catch {
             throw TenonError(
                 .malformedValue, .notApplied, "the stored value is not JSON of \(type): \(error)")

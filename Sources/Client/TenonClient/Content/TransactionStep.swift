@@ -60,6 +60,17 @@ public struct TransactionStep: Hashable, Sendable {
             operation: .add(Addition(key: key.tenonBytes, amount: amount, bounds: bounds).shared))
     }
 
+    /// Stores a value under a new key: `prefix`, followed by the version of the commit.
+    ///
+    /// Appends do not wait for each other, and their keys have the order of their commits. No other
+    /// step of the transaction sees the value. See <doc:AppendsAndQueues>.
+    public static func append(to prefix: some BytesConvertible, _ value: some BytesConvertible)
+        -> TransactionStep
+    {
+        let key = AppendedKey(prefix: prefix.tenonBytes, tieBreaker: 0)
+        return TransactionStep(operation: .append(key, value: value.tenonBytes))
+    }
+
     /// Deletes a key. If `condition` does not hold, this step alone is skipped.
     public static func delete(
         _ key: some BytesConvertible, if condition: Condition = .none
@@ -69,8 +80,8 @@ public struct TransactionStep: Hashable, Sendable {
 
     /// Deletes all keys with this prefix.
     public static func deleteRange(prefix: some BytesConvertible) -> TransactionStep {
-        let from = prefix.tenonBytes
-        return TransactionStep(operation: .deleteRange(from: from, to: from.prefixSuccessor))
+        let range = prefix.prefixRange
+        return TransactionStep(operation: .deleteRange(from: range.from, to: range.to))
     }
 
     /// Deletes all keys from `from` up to `to`, which is not included.

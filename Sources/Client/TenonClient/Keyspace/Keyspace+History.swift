@@ -34,12 +34,26 @@ extension Keyspace {
     ) async throws -> Version {
         try Keyspace.check(from: range.from, to: range.to)
         let deadline = client.deadline(after: timeout)
-        var probe = ScanRequest(from: range.from, to: range.to, limit: 1)
-        probe.holdsHistory = try await !canWaiveHistory(deadline)
-        // Each acknowledged write is at or below the version of its tablet.
-        guard let newest = try await askAllTablets(probe, deadline).max() else { throw noTablet }
+        let newest = try await newestVersion(in: [range.keys], deadline)
         try await askAllTablets(range.hold(at: newest), deadline)
         return newest
+    }
+
+    /// Returns a version that includes each acknowledged write to the ranges; zero without ranges.
+    /// Their tablets can be read at this version for a whole retention.
+    func newestVersion(in ranges: [KeyInterval], _ deadline: Instant) async throws -> Version {
+        let holdsHistory = try await !canWaiveHistory(deadline)
+        let versions = try await ranges.map(width: Keyspace.tabletsAskedAtOnce) { range in
+            try Keyspace.check(from: range.lower, to: range.upper)
+            var probe = ScanRequest(from: range.lower, to: range.upper, limit: 1)
+            probe.holdsHistory = holdsHistory
+            // Each acknowledged write is at or below the version of its tablet.
+            guard let newest = try await askAllTablets(probe, deadline).max() else {
+                throw noTablet
+            }
+            return newest
+        }
+        return versions.max() ?? .zero
     }
 
     /// The pause between two calls of ``holdHistory(of:at:timeout:)`` for the same version. Tablets

@@ -36,7 +36,7 @@ extension Keyspace {
         _ keys: [Bytes], at version: Version? = nil, staleness: Staleness = .none,
         timeout: Duration? = nil
     ) async throws(TenonError) -> [Response<StoredValue?>] {
-        try Keyspace.check(keys)
+        for key in keys { try Keyspace.check(key) }
         let deadline = client.deadline(after: timeout)
         var found = [Response<StoredValue?>?](repeating: nil, count: keys.count)
         var left = Array(keys.indices)
@@ -160,8 +160,8 @@ extension Keyspace {
     public func deleteRange(
         prefix: some BytesConvertible, timeout: Duration? = nil
     ) async throws -> RangeDeletion {
-        let from = prefix.tenonBytes
-        return try await deleteRange(from: from, to: from.prefixSuccessor, timeout: timeout)
+        let range = prefix.prefixRange
+        return try await deleteRange(from: range.from, to: range.to, timeout: timeout)
     }
 
     /// Deletes all keys from `from` up to `to`, which is not included. A `to` of nil means the end

@@ -20,9 +20,11 @@ public struct ScanRange: Hashable, Sendable {
 
     /// Creates the range of all keys with this prefix.
     public init(prefix: some BytesConvertible, isReversed: Bool = false) {
-        let from = prefix.tenonBytes
-        self.init(from: from, to: from.prefixSuccessor, isReversed: isReversed)
+        self = prefix.prefixRange
+        self.isReversed = isReversed
     }
+
+    var keys: KeyInterval { KeyInterval(lower: from, upper: to) }
 }
 
 extension Keyspace {
@@ -31,9 +33,8 @@ extension Keyspace {
 
     /// Reads one page of a range.
     ///
-    /// Use pages if another process continues the scan later, for example a web request for the
-    /// next page of a list. Otherwise, ``scan(prefix:isReversed:at:staleness:timeout:)`` is
-    /// simpler.
+    /// All pages of a tablet have the same version, so the tablet keeps its history for them. For a
+    /// list that a user pages through, use ``page(_:limit:after:timeout:)``.
     ///
     /// - Parameters:
     ///   - range: The keys and the direction.
@@ -61,11 +62,7 @@ extension Keyspace {
         page: ScanToken? = nil, timeout: Duration? = nil
     ) async throws(TenonError) -> ScanPage {
         try Keyspace.check(from: range.from, to: range.to)
-        guard (1...Limits.scanItemsMax).contains(limit) else {
-            throw TenonError(
-                .invalid, .notApplied,
-                "the limit is \(limit), and must be from 1 to \(Limits.scanItemsMax)")
-        }
+        try Keyspace.check(pageLimit: limit)
         let deadline = client.deadline(after: timeout)
         return try await following { () async throws(TenonError) in
             try await self.page(of: range, limit, version, staleness, page, deadline)
@@ -180,7 +177,7 @@ public struct ScanPages: AsyncSequence, Sendable {
 
         /// Requests the next page. Returns nil after the last one.
         public mutating func next() async throws -> ScanPage? {
-            guard !isAtEnd else { return nil }
+            guard !isAtEnd, pages.range.from != pages.range.to else { return nil }
             let page = try await pages.keyspace.scanPage(
                 pages.range, limit: pages.limit, at: pages.version, staleness: pages.staleness,
                 page: token, timeout: pages.timeout)

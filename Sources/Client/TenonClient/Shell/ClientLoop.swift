@@ -33,6 +33,10 @@ final class ClientLoop: @unchecked Sendable {
     private var spareEffects = Dispatch.Effects()
     /// The open channels, by their link.
     private var channels: [(any Channel)?] = []
+    /// Nil for a client with sockets.
+    private let transport: (any Transport)?
+    /// The connections of the transport, by their link.
+    private var carried: [Int: any TransportConnection] = [:]
     private var batch = Inbox.Batch()
     private var timer: Scheduled<Void>?
     private var timerAt = Instant.distantFuture
@@ -62,6 +66,8 @@ final class ClientLoop: @unchecked Sendable {
         settings.pauses = PausePolicy(
             shortest: TimeSpan(configuration.retryPauseMin),
             longest: TimeSpan(configuration.retryPauseMax))
+        transport = configuration.transport
+        if transport != nil { settings.reconnects = settings.pauses }
         settings.locality = try configuration.parsedLocality()
         settings.usesTLS = certificates != nil
         settings.token = configuration.token
@@ -84,6 +90,9 @@ final class ClientLoop: @unchecked Sendable {
     /// The client's newest directory. Any thread can read this property.
     var directory: Directory? { published.directory }
 
+    /// Whether a task has ever made a call. Only then can connections and a timer exist.
+    var hasHadCalls: Bool { inbox.hasGivenTokens }
+
     /// The estimate of the cluster's time; zero while unknown. Any thread can read this property.
     var clusterTime: Timestamp { publishedClock.withLock { $0.estimate(at: ClientLoop.now) } }
 
@@ -98,11 +107,18 @@ final class ClientLoop: @unchecked Sendable {
     /// - Parameter call: an autoclosure, because the closures below would copy a value.
     @inline(__always)
     func perform(_ call: @autoclosure () -> Call) async -> CallResult {
+        #if Tracing
+            var span = CallSpan()
+        #endif
         let token = inbox.nextToken()
-        return await withTaskCancellationHandler {
+        let result: CallResult = await withTaskCancellationHandler {
             await unsafe withUnsafeContinuation { continuation in
                 let waiter = unsafe Waiter(continuation)
-                submit(call(), Inbox.Ticket(token: token, waiter: waiter))
+                #if Tracing
+                    submit(span.add(call()), Inbox.Ticket(token: token, waiter: waiter))
+                #else
+                    submit(call(), Inbox.Ticket(token: token, waiter: waiter))
+                #endif
                 // If the task was cancelled before the submission, the handler found no call to
                 // cancel.
                 if Task.isCancelled { cancel(token) }
@@ -110,6 +126,10 @@ final class ClientLoop: @unchecked Sendable {
         } onCancel: {
             cancel(token)
         }
+        #if Tracing
+            span.end(result)
+        #endif
+        return result
     }
 
     /// Performs the call of each prepare, and waits for the end of the attempt. The calls share a
@@ -117,15 +137,23 @@ final class ClientLoop: @unchecked Sendable {
     func collectVotes(of run: TransactionRun, by call: (Participant, Prepare) -> Call) async
         -> VoteCollector.End
     {
+        #if Tracing
+            var span = CallSpan()
+        #endif
         let token = inbox.nextToken()
-        return await withTaskCancellationHandler {
+        let end: VoteCollector.End = await withTaskCancellationHandler {
             await unsafe withUnsafeContinuation { continuation in
                 let collector = VoteCollector(
                     run, cancel: { self.cancel(token) },
                     finish: { unsafe continuation.resume(returning: $0) })
                 for (participant, prepare) in run.prepares {
                     let waiter = Waiter(collector, voter: participant.tablet)
-                    submit(call(participant, prepare), Inbox.Ticket(token: token, waiter: waiter))
+                    let ticket = Inbox.Ticket(token: token, waiter: waiter)
+                    #if Tracing
+                        submit(span.add(call(participant, prepare)), ticket)
+                    #else
+                        submit(call(participant, prepare), ticket)
+                    #endif
                 }
                 // An earlier cancellation has missed the calls that were submitted after it.
                 if Task.isCancelled || collector.hasNeedlessCalls { cancel(token) }
@@ -133,6 +161,10 @@ final class ClientLoop: @unchecked Sendable {
         } onCancel: {
             cancel(token)
         }
+        #if Tracing
+            span.end(end)
+        #endif
+        return end
     }
 
     private func submit(_ call: consuming Call, _ ticket: Inbox.Ticket) {
@@ -161,17 +193,20 @@ final class ClientLoop: @unchecked Sendable {
     /// Ends all calls and closes all connections. The event loop keeps running, so a connection
     /// that is still being made is closed when the attempt ends.
     func shutdown() async {
+        await withCheckedContinuation { done in shutdown { done.resume() } }
+    }
+
+    /// Begins the shutdown, and calls `done` on the event loop at its end.
+    func shutdown(then done: @escaping @Sendable () -> Void) {
         inbox.close()
-        await withCheckedContinuation { (done: CheckedContinuation<Void, Never>) in
-            eventLoop.execute {
-                self.drain()
-                self.isShutDown = true
-                self.timer?.cancel()
-                self.certificates?.close()
-                self.dispatch.shutdown()
-                self.act(ClientLoop.now)
-                done.resume()
-            }
+        eventLoop.execute {
+            self.drain()
+            self.isShutDown = true
+            self.timer?.cancel()
+            self.certificates?.close()
+            self.dispatch.shutdown()
+            self.act(ClientLoop.now)
+            done()
         }
     }
 
@@ -199,6 +234,14 @@ final class ClientLoop: @unchecked Sendable {
         inbox.hold()
         executor.runJobs { act(ClientLoop.now) }
         if inbox.release() { drain() }
+    }
+
+    /// Handles the start of a link's connection.
+    func opened(_ link: Int, incarnation: Int) {
+        log.opened(link, to: dispatch.links[link].endpoint)
+        let now = ClientLoop.now
+        dispatch.connected(link, incarnation: incarnation, at: now)
+        act(now)
     }
 
     /// Handles the end of a link's connection.
@@ -249,6 +292,7 @@ final class ClientLoop: @unchecked Sendable {
         for link in effects.closes where link < channels.count {
             let channel = channels[link].take()
             channel?.close(promise: nil)
+            carried.removeValue(forKey: link)?.close()
         }
         if !isShutDown {
             for link in effects.connects { connect(link) }
@@ -286,7 +330,11 @@ final class ClientLoop: @unchecked Sendable {
 
     private func flush(_ link: Int) {
         let bytes = dispatch.takeOutbox(of: link)
-        guard !bytes.isEmpty, link < channels.count, let channel = channels[link] else { return }
+        guard !bytes.isEmpty, link < channels.count else { return }
+        guard let channel = channels[link] else {
+            carried[link]?.send(bytes)
+            return
+        }
         var buffer = channel.allocator.buffer(capacity: bytes.count)
         buffer.writeBytes(bytes)
         channel.writeAndFlush(buffer, promise: nil)
@@ -310,6 +358,14 @@ final class ClientLoop: @unchecked Sendable {
         while channels.count <= link { channels.append(nil) }
         let endpoint = dispatch.links[link].endpoint
         let incarnation = dispatch.links[link].incarnation
+        if let transport {
+            let receiver = TransportReceiver(loop: self, link: link, incarnation: incarnation)
+            guard dispatch.links[link].tunnelTarget == nil else {
+                return receiver.closed("the transport has no tunnels")
+            }
+            carried[link] = transport.connect(to: endpoint, for: receiver)
+            return
+        }
         let timeout = TimeAmount.nanoseconds(Int64(connectTimeout.nanoseconds))
         outsideWork.begin()
         ClientBootstrap(group: eventLoop)
@@ -374,10 +430,7 @@ final class ClientLoop: @unchecked Sendable {
                 return channel.close(promise: nil)
             }
             channels[link] = channel
-            log.opened(link, to: dispatch.links[link].endpoint)
-            let now = ClientLoop.now
-            dispatch.connected(link, incarnation: incarnation, at: now)
-            act(now)
+            opened(link, incarnation: incarnation)
         case .failure(let error):
             disconnected(link, incarnation: incarnation, ClientLoop.words(for: error))
         }

@@ -61,6 +61,9 @@ final class Inbox: Sendable {
     /// Returns a new token, by which a call can be cancelled.
     func nextToken() -> UInt64 { lastToken.wrappingAdd(1, ordering: .relaxed).newValue }
 
+    /// Whether ``nextToken()`` was called.
+    var hasGivenTokens: Bool { lastToken.load(ordering: .relaxed) > 0 }
+
     /// Adds a call, or refuses the call if the client is closed or at its limits.
     func submit(_ call: consuming Call, _ ticket: Ticket) -> Admission {
         let byteCount = call.byteCount
@@ -127,7 +130,7 @@ final class Inbox: Sendable {
         !exchange(&state.isLoopCalled, with: true)
     }
 
-    private static let isShutDown = TenonError(
+    static let isShutDown = TenonError(
         .unavailable, .notApplied, "the client was shut down")
 
     private func overloaded(_ calls: Int, _ bytes: Int) -> TenonError {

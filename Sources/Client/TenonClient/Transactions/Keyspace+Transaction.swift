@@ -40,6 +40,37 @@ extension Keyspace {
             client.deadline(after: timeout))
     }
 
+    /// Runs a transaction whose scanned ranges may have any order.
+    package func run(_ given: Transaction, timeout: Duration?) async throws(TenonError)
+        -> TransactionResult
+    {
+        let deadline = client.deadline(after: timeout)
+        guard !given.scanned.isEmpty else { return try await run(given, deadline) }
+        var transaction = given
+        transaction.scanned = try Keyspace.normalList(of: given.scanned)
+        try await client.require(.aging, for: "a scanned range", deadline)
+        return try await run(transaction, deadline)
+    }
+
+    /// Checks ranges, and joins those that overlap.
+    static func normalList(of ranges: [KeyInterval]) throws(TenonError) -> [KeyInterval] {
+        for range in ranges {
+            guard range.upper.map({ range.lower <= $0 }) ?? true,
+                max(range.lower.count, range.upper?.count ?? 0) <= Limits.keyBytesMax + 1
+            else {
+                throw TenonError(
+                    .invalid, .notApplied, "a range ends before its start, or has too long a bound")
+            }
+        }
+        let merged = ranges.merged()
+        guard merged.count <= Limits.transactionRangesMax else {
+            throw TenonError(
+                .tooLarge, .notApplied,
+                "a request can have \(Limits.transactionRangesMax) separate ranges")
+        }
+        return merged
+    }
+
     /// Runs a transaction: as one write if a single tablet has all keys, and otherwise by votes.
     func run(_ wanted: Transaction, _ deadline: Instant) async throws(TenonError)
         -> TransactionResult
@@ -47,6 +78,8 @@ extension Keyspace {
         try Keyspace.check(wanted)
         var transaction = wanted
         var known = knownTabletMap
+        let appends = wanted.appends
+        if appends { transaction = try await numberingAppends(of: wanted, deadline) }
         if (known?.logic ?? .first) < .aging, wanted.hasAdjustments,
             try await client.directory(deadline: deadline).logic.inForce < .aging
         {
@@ -61,7 +94,11 @@ extension Keyspace {
                     return try Keyspace.result(of: wanted, outcome, at: point)
                 }
                 let (outcome, point) = try await commitByVotes(transaction, deadline)
-                return try Keyspace.result(of: wanted, outcome, at: point)
+                let result = try Keyspace.result(of: wanted, outcome, at: point)
+                guard appends else { return result }
+                try await awaitAppends(
+                    among: result.succeeded ? transaction.then : transaction.else, deadline)
+                return result
             } catch {
                 try error.throwUnlessMoved()
             }
@@ -198,6 +235,13 @@ extension Keyspace {
         case .putExpiring(_, let value, let lifetime):
             try check(value: value)
             try check(lifetime: lifetime)
+        case .append(let key, let value):
+            guard key.prefix.count <= AppendedKey.prefixBytesMax else {
+                throw TenonError(
+                    .tooLarge, .notApplied,
+                    "the prefix of an append can have \(AppendedKey.prefixBytesMax) bytes")
+            }
+            try check(value: value)
         case .add(let addition): try addition.lifetime.map(check(lifetime:))
         case .delete(_, let condition): try check(condition)
         case .deleteRange(let from, let to): try check(from: from, to: to)

@@ -18,7 +18,7 @@ extension Keyspace {
             if try await tabletMap(deadline).logic >= .combining { break }
             _ = try await client.describe(deadline: deadline)
         }
-        let age = try await clusterTime(deadline)
+        let age = try await client.clusterTime(deadline)
         repeat {
             let session = if let session = given?.session { session } else { try openSession() }
             defer { if given == nil { client.transactionSessions.close(session) } }
@@ -60,7 +60,7 @@ extension Keyspace {
     {
         let deadline = client.deadline(after: nil)
         var plan = TransactionAttempt(
-            transaction, age: try await clusterTime(deadline), mayBeRepeated: false)
+            transaction, age: try await client.clusterTime(deadline), mayBeRepeated: false)
         guard case .vote(let run) = plan.nextStep(among: try await tabletMap(deadline)) else {
             throw noTablet
         }
@@ -82,23 +82,12 @@ extension Keyspace {
             context: context)
     }
 
-    /// Returns the cluster's time, and waits until a node has stated it.
-    @inline(__always)
-    private func clusterTime(_ deadline: Instant) async throws(TenonError) -> Timestamp {
-        while true {
-            let time = client.loop.clusterTime
-            guard time == .zero else { return time }
-            try await Keyspace.pause(.milliseconds(20))
-            _ = try await client.describe(deadline: deadline)
-        }
-    }
-
     /// Lets the task sleep.
     static func pause(_ span: TimeSpan) async throws(TenonError) {
         do {
             try await Task.sleep(for: .nanoseconds(span.nanoseconds))
         } catch {
-            throw TenonError(.cancelled, .notApplied, "the calling task was cancelled")
+            throw .cancellation
         }
     }
 

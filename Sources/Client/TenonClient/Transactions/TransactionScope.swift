@@ -5,15 +5,42 @@ internal import TenonWire
 /// The reads and writes of one run of a transaction's closure.
 ///
 /// Reads go to the cluster at once. Writes are kept until the closure returns. Use a scope only
-/// inside its closure, and from one task.
-public final class TransactionScope {
-    private let keyspace: Keyspace
-    private let deadline: Instant
-    private var view = TransactionView()
+/// until then. You can pass it to functions, and read with several child tasks at the same time.
+public final class TransactionScope: ReadScope {
+    let keyspace: Keyspace
+    let deadline: Instant
+    /// The version of all reads; nil for the newest values.
+    private let version: Version?
+    private let state = Locked(TransactionView())
 
-    fileprivate init(_ keyspace: Keyspace, _ deadline: Instant) {
-        self.keyspace = keyspace
-        self.deadline = deadline
+    init(_ keyspace: Keyspace, at version: Version?, _ deadline: Instant) {
+        (self.keyspace, self.version, self.deadline) = (keyspace, version, deadline)
+    }
+
+    var view: TransactionView { state.withLock { $0 } }
+
+    private func write(_ operation: Operation) { state.withLock { $0.write(operation) } }
+
+    /// Lets the commit fail if the keyspace has a default lifetime.
+    func requireLastingValues() { state.withLock { $0.needsLastingValues = true } }
+
+    /// Runs `step` without interruption by other tasks of the closure. If it needs keys that are
+    /// not known, they are read, and `step` runs again. So it must write only after all its reads.
+    func atomically<Result>(_ step: (inout TransactionView) throws -> Result) async throws -> Result
+    {
+        while true {
+            do {
+                return try state.withLock { try step(&$0) }
+            } catch let unread as TransactionView.Unread {
+                let found = try await keyspace.readMany(
+                    unread.keys, at: version, timeout: deadline.timeLeft)
+                state.withLock { view in
+                    for (key, response) in zip(unread.keys, found) {
+                        view.read(key, response.value)
+                    }
+                }
+            }
+        }
     }
 
     /// Reads the value of a key, with the effect of the closure's earlier writes.
@@ -28,13 +55,7 @@ public final class TransactionScope {
     /// Reads the values of several keys like ``get(_:)``, with one request for each tablet.
     public func getMany(_ keys: [some BytesConvertible]) async throws -> [StoredValue?] {
         let keys = keys.map(\.tenonBytes)
-        let missing = Set(keys).filter { !view.knows($0) }.sorted()
-        if !missing.isEmpty {
-            let timeout = Duration.nanoseconds(deadline.since(ClientLoop.now).nanoseconds)
-            let found = try await keyspace.readMany(missing, timeout: timeout)
-            for (key, response) in zip(missing, found) { view.read(key, response.value) }
-        }
-        return keys.map(view.value)
+        return try await atomically { try $0.values(of: keys) }
     }
 
     /// Reads the keys of a range in order, with the effect of the closure's earlier writes.
@@ -46,20 +67,19 @@ public final class TransactionScope {
     ///   - range: The keys and the direction.
     ///   - limit: The largest number of items; nil for the whole range.
     /// - Throws: ``TenonError/Kind/tooLarge`` if the closure reads more than 4,096 keys,
-    ///   ``TenonError/Kind/invalid`` for an empty range or a cluster below logic version 4, and the
-    ///   errors of ``get(_:)``.
+    ///   ``TenonError/Kind/invalid`` for a cluster below logic version 4, and the errors of
+    ///   ``get(_:)``.
     public func scan(_ range: ScanRange = ScanRange(), limit: Int? = nil) async throws -> [Item] {
         let limit = limit ?? .max
-        guard limit >= 0 else {
-            throw TenonError(.invalid, .notApplied, "the limit is \(limit), and must be 0 or more")
-        }
-        var pages = try await TransactionPages(of: range, in: keyspace, deadline)
+        try Keyspace.check(scanLimit: limit)
+        var pages = try await UnheldPages(of: range, at: version, in: keyspace, deadline)
         var items: [Item] = []
         var pageLimit = min(limit, Keyspace.pageLimit)
         while items.count < limit, let page = try await pages.next(limit: pageLimit) {
-            items += try view.read(
-                page.items, in: page.range, isReversed: range.isReversed, limit: limit - items.count
-            )
+            let left = limit - items.count
+            items += try state.withLock {
+                try $0.read(page.items, in: page.range, isReversed: range.isReversed, limit: left)
+            }
             // The closure's own deletions can hide many stored keys.
             pageLimit = min(4 * pageLimit, Keyspace.pageLimit)
         }
@@ -89,23 +109,29 @@ public final class TransactionScope {
     ) {
         let step: TransactionStep =
             lifetime.map { .put(key, value, expiresIn: $0) } ?? .put(key, value)
-        view.write(step.operation)
+        write(step.operation)
+    }
+
+    /// Stores a value under a new key, like ``TransactionStep/append(to:_:)``. The closure's own
+    /// reads do not see the value.
+    public func append(to prefix: some BytesConvertible, _ value: some BytesConvertible) {
+        write(TransactionStep.append(to: prefix, value).operation)
     }
 
     /// Deletes a key.
     public func delete(_ key: some BytesConvertible) {
-        view.write(TransactionStep.delete(key).operation)
+        write(TransactionStep.delete(key).operation)
     }
 
     /// Adds to a number. The closure does not read the key, so other additions cause no new run.
     ///
     /// If the value is no number, or the sum would leave `bounds`, the transaction fails as
-    /// ``TenonError/Kind/conditionFailed`` and writes nothing.
+    /// ``TenonError/Kind/conditionFailed`` and writes nothing. ``TenonError/failedKey`` is the key.
     public func add(
         _ amount: Int64, to key: some BytesConvertible,
         within bounds: ClosedRange<Int64> = .min ... .max
     ) {
-        view.write(TransactionStep.add(amount, to: key, within: bounds).operation)
+        write(TransactionStep.add(amount, to: key, within: bounds).operation)
     }
 
     /// Adds to a number like ``add(_:to:within:)``, and keeps or sets its lifetime.
@@ -113,7 +139,7 @@ public final class TransactionScope {
         _ amount: Int64, to key: some BytesConvertible,
         within bounds: ClosedRange<Int64> = .min ... .max, lifetime: SumLifetime
     ) {
-        view.write(.add(lifetime.addition(amount, to: key.tenonBytes, within: bounds)))
+        write(.add(lifetime.addition(amount, to: key.tenonBytes, within: bounds)))
     }
 
     /// Adds to a number like ``add(_:to:within:)``, without waiting for other transactions that
@@ -122,90 +148,11 @@ public final class TransactionScope {
         _ key: some BytesConvertible, by amount: Int64,
         within bounds: ClosedRange<Int64> = .min ... .max
     ) {
-        view.write(TransactionStep.adjust(key, by: amount, within: bounds).operation)
-    }
-
-    /// Commits the writes, on the condition that all read values are unchanged.
-    ///
-    /// - Returns: Whether the values were unchanged.
-    fileprivate func commit(withWrites: Bool) async throws(TenonError) -> Bool {
-        var transaction = view.premise
-        if withWrites { transaction.then = view.writes }
-        // A single linearizable read needs no confirmation.
-        guard !transaction.then.isEmpty || view.readCount > 1 else { return true }
-        let added = withWrites ? view.addedKeys : []
-        // After a failure, the current versions tell a changed value from a failed addition.
-        if !added.isEmpty, transaction.scanned.isEmpty {
-            transaction.else = transaction.conditions.map { .get(key: $0.key) }
-        }
-        let result = try await keyspace.run(transaction, deadline)
-        guard !result.succeeded, !added.isEmpty else { return result.succeeded }
-        let isFinal =
-            transaction.scanned.isEmpty
-            ? zip(transaction.conditions, result.results).allSatisfy {
-                $0.condition.holds(of: $1.storedValue)
-            } : try await confirmsFailedAddition(to: added)
-        guard isFinal else { return false }
-        throw TenonError(.conditionFailed, .notApplied, Keyspace.additionFailed, at: result.at)
-    }
-
-    /// Returns whether an addition fails at an instant at which all reads hold. No step can read a
-    /// range, so this takes a second transaction, which writes nothing.
-    private func confirmsFailedAddition(to keys: [Bytes]) async throws(TenonError) -> Bool {
-        var transaction = view.premise
-        transaction.then = keys.map { .get(key: $0) }
-        do {
-            let values = try await keyspace.run(transaction, deadline).results.map(\.storedValue)
-            return zip(keys, values).contains(where: view.additionFails)
-        } catch {
-            throw TenonError(error.kind, .notApplied, error.message, retryAfter: error.retryAfter)
-        }
+        write(TransactionStep.adjust(key, by: amount, within: bounds).operation)
     }
 }
 
-extension Keyspace {
-    /// Runs a closure as a transaction. All its reads and writes take effect at one instant.
-    ///
-    /// ```swift
-    /// try await accounts.transaction { tx in
-    ///     let balance = Int(try await tx.get("alice")?.text ?? "0") ?? 0
-    ///     guard balance >= 10 else { throw NotEnoughMoney() }
-    ///     tx.put("alice", "\(balance - 10)")
-    ///     tx.add(10, to: "bob")
-    /// }
-    /// ```
-    /// If another client changes a value that the closure has read, the closure runs again. So the
-    /// closure must have no other effects. A run that is repeated may have seen values that
-    /// contradict each other, so the closure must not trap on such values.
-    ///
-    /// - Returns: The result of the run that was committed.
-    /// - Throws: The error of the closure, if its reads were consistent. Nothing is written then.
-    ///   Also throws the errors of ``transaction(if:then:else:timeout:)``.
-    public func transaction<Result>(
-        timeout: Duration? = nil, _ body: (TransactionScope) async throws -> Result
-    ) async throws -> Result {
-        let deadline = client.deadline(after: timeout)
-        var random = SeededGenerator(seed: .random(in: 0 ... .max))
-        let pauses = PausePolicy(shortest: .milliseconds(1), longest: .milliseconds(100))
-        for failures in 0... {
-            let scope = TransactionScope(self, deadline)
-            let ending: Swift.Result<Result, any Error>
-            do {
-                ending = .success(try await body(scope))
-            } catch let error where !(error is TenonError || error is CancellationError) {
-                ending = .failure(error)
-            } catch let error as TenonError where error.kind == .malformedValue {
-                // Reads that contradict each other can lead the closure to the wrong type.
-                ending = .failure(error)
-            }
-            let hasReturned = if case .success = ending { true } else { false }
-            if try await scope.commit(withWrites: hasReturned) { return try ending.get() }
-            let pause = pauses.pause(after: failures, &random)
-            // A run that ends at the deadline would have an unknown outcome.
-            guard ClientLoop.now + pause * 2 < deadline else { break }
-            try await Keyspace.pause(pause)
-        }
-        throw TenonError(
-            .conflict, .notApplied, "other clients changed the read keys until the deadline")
-    }
+extension Instant {
+    /// The time until this deadline.
+    var timeLeft: Duration { .nanoseconds(since(ClientLoop.now).nanoseconds) }
 }

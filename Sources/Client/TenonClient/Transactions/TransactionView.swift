@@ -9,6 +9,9 @@ struct TransactionView {
     /// The largest size of the keys and values that scans may keep, in bytes.
     private static let scannedBytesMax = 128 << 20
 
+    /// The keys that a run must read before it can continue.
+    struct Unread: Error { let keys: [Bytes] }
+
     private(set) var writes: [Operation] = []
     private var writesOfKey: [Bytes: [Operation]] = [:]
     private var reads: [Bytes: StoredValue?] = [:]
@@ -17,6 +20,8 @@ struct TransactionView {
     private var scannedBytes = 0
     /// The number of single keys and of pages that were read.
     private(set) var readCount = 0
+    /// Whether a write must not get a default lifetime.
+    var needsLastingValues = false
 
     /// A transaction without steps, which succeeds if all reads would have the same results.
     var premise: Transaction {
@@ -34,6 +39,12 @@ struct TransactionView {
     /// Whether the stored value of `key`, or its absence, is known.
     func knows(_ key: Bytes) -> Bool { reads[key] != nil || scanned.covers(key) }
 
+    /// Whether all keys and ranges that `other` has read are known.
+    func knowsReads(of other: TransactionView) -> Bool {
+        other.reads.keys.allSatisfy(knows)
+            && other.scanned.allSatisfy { scanned.gaps(in: $0).isEmpty }
+    }
+
     /// Returns the value of a known key, with the effect of the writes so far.
     func value(of key: Bytes) -> StoredValue? { replay(key, on: reads[key] ?? nil).value }
 
@@ -42,13 +53,23 @@ struct TransactionView {
         replay(key, on: stored).hasFailed
     }
 
+    /// Returns the values of keys like ``value(of:)``.
+    ///
+    /// - Throws: ``Unread`` if some keys are not known.
+    func values(of keys: [Bytes]) throws(Unread) -> [StoredValue?] {
+        let missing = Set(keys).filter { !knows($0) }
+        guard missing.isEmpty else { throw Unread(keys: missing.sorted()) }
+        return keys.map(value)
+    }
+
     mutating func write(_ operation: Operation) {
         writes.append(operation)
         if let key = operation.key { writesOfKey[key, default: []].append(operation) }
     }
 
-    /// Takes the stored value of a key that was not known.
+    /// Takes the stored value of a key, unless another task of the closure was faster.
     mutating func read(_ key: Bytes, _ value: StoredValue?) {
+        guard !knows(key) else { return }
         reads[key] = .some(value)
         readCount += 1
     }

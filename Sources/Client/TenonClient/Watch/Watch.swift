@@ -10,6 +10,11 @@ public struct WatchEvent: Hashable, Sendable {
     public let changes: [Change]
     /// The position after this event.
     public let position: WatchPosition
+
+    /// Creates an event, for example in a test.
+    public init(version: Version, changes: [Change], position: WatchPosition) {
+        (self.version, self.changes, self.position) = (version, changes, position)
+    }
 }
 
 /// The changes of a range of keys, as an endless sequence. See <doc:WatchingChanges>.
@@ -22,6 +27,20 @@ public struct Watch: AsyncSequence, Sendable {
     let keyspace: Keyspace
     let origin: TokenOrigin
     let isInOrder: Bool
+    var progressInterval: TimeSpan?
+
+    /// Returns this watch with further events that have no changes, but a newer position.
+    ///
+    /// A program that stores these positions can continue after a restart, however long its keys
+    /// have been quiet.
+    ///
+    /// - Parameter interval: The shortest time between an event and such a report. It must be well
+    ///   below the keyspace's retention.
+    public func withProgress(every interval: Duration) -> Watch {
+        var watch = self
+        watch.progressInterval = TimeSpan(interval)
+        return watch
+    }
 
     /// Returns an iterator that begins at ``start``.
     public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(self) }
@@ -67,6 +86,9 @@ public struct Watch: AsyncSequence, Sendable {
         /// The origin that positions name.
         private let stamp: TokenOrigin?
         private var progress: WatchProgress
+        private let progressInterval: TimeSpan?
+        /// The time and the position of the last event.
+        private var reported: (at: Instant, position: WatchPosition)
         private let requests = Requests()
         private let mailbox: AsyncStream<Reply>.Continuation
         private var replies: AsyncStream<Reply>.Iterator
@@ -77,6 +99,7 @@ public struct Watch: AsyncSequence, Sendable {
             epoch = watch.start.epoch
             (origin, stamp) = (watch.origin, watch.start.origin)
             progress = WatchProgress(watch.start.parts, isInOrder: watch.isInOrder)
+            (progressInterval, reported) = (watch.progressInterval, (ClientLoop.now, watch.start))
             let (stream, continuation) = AsyncStream.makeStream(of: Reply.self)
             (replies, mailbox) = (stream.makeAsyncIterator(), continuation)
         }
@@ -88,9 +111,19 @@ public struct Watch: AsyncSequence, Sendable {
         ///   because the keyspace or the cluster was replaced.
         public mutating func next() async throws -> WatchEvent? {
             while true {
-                if let event = try takeReceivedEvent() { return event }
+                if let event = try takeReceivedEvent() ?? dueProgress {
+                    reported = (ClientLoop.now, event.position)
+                    return event
+                }
                 try await receive()
             }
+        }
+
+        private var dueProgress: WatchEvent? {
+            guard let progressInterval, ClientLoop.now >= reported.at + progressInterval,
+                position != reported.position, let version = position.parts.map(\.version).min()
+            else { return nil }
+            return WatchEvent(version: version, changes: [], position: position)
         }
 
         /// The position up to which all changes are reported. It also advances without events.
@@ -116,9 +149,7 @@ public struct Watch: AsyncSequence, Sendable {
                 keyspace.context?.claim?.releaseAll()
             }
             for (poll, tablet, request) in progress.nextPolls() { send(request, poll, tablet) }
-            guard let reply = await replies.next(isolation: #isolation) else {
-                throw TenonError(.cancelled, .notApplied, "the calling task was cancelled")
-            }
+            guard let reply = await replies.next(isolation: #isolation) else { throw .cancellation }
             try take(reply)
         }
 

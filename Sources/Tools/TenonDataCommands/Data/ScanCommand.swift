@@ -17,6 +17,7 @@ struct ScanCommand: AsyncParsableCommand {
             EXAMPLES
               tenon scan --prefix user/
               tenon scan --prefix user/ --count
+              tenon scan --tuples --prefix '["entry", "alice"]'
               tenon scan --from a --to m --limit 10 --reverse
               tenon scan --prefix user/ --stale-within 2s --locality city=shanghai
             """)
@@ -36,6 +37,8 @@ struct ScanCommand: AsyncParsableCommand {
     var count = false
     @Flag(help: "Print the keys without their values.")
     var keysOnly = false
+    @Flag(help: "Read and print keys of several parts as JSON arrays.")
+    var tuples = false
     @Flag(help: "Print the keys in descending order.")
     var reverse = false
     @Option(
@@ -55,6 +58,9 @@ struct ScanCommand: AsyncParsableCommand {
         try require(
             prefix == nil || (from == nil && to == nil), "Use either --prefix, or --from and --to.")
         try require(keysMax > 0, "--limit must be at least 1.")
+        try require(
+            !tuples || !form.isBase64 && (!json || count),
+            "Use --tuples without --base64 and --json.")
         try require(page == nil || json, "--page needs --json.")
         try require(
             !count || page == nil && !keysOnly, "Use --count without --page and --keys-only.")
@@ -78,11 +84,27 @@ struct ScanCommand: AsyncParsableCommand {
 
     private func range() throws -> ScanRange {
         if let prefix {
-            return ScanRange(prefix: try form.bytes(of: prefix, "prefix"), isReversed: reverse)
+            return ScanRange(prefix: try key(prefix, "prefix"), isReversed: reverse)
         }
         return ScanRange(
-            from: try from.map { try form.bytes(of: $0, "--from") } ?? Bytes(),
-            to: try to.map { try form.bytes(of: $0, "--to") }, isReversed: reverse)
+            from: try from.map { try key($0, "--from").tenonBytes } ?? Bytes(),
+            to: try to.map { try key($0, "--to").tenonBytes }, isReversed: reverse)
+    }
+
+    private func key(_ text: String, _ what: String) throws -> any BytesConvertible {
+        guard tuples else { return try form.bytes(of: text, what) }
+        guard let key = (try? JSONParser.parse(Array(text.utf8)[...])).flatMap(TupleKey.init) else {
+            throw ValidationError("The \(what) is no tuple: write it like '[\"entry\", 17]'.")
+        }
+        return key
+    }
+
+    /// Returns the printed form of a key or a value. The values of indexes are tuples, too.
+    private func text(of bytes: Bytes, _ what: String) throws -> String {
+        guard tuples, !bytes.isEmpty, bytes[0] < 0x20 || bytes.text == nil,
+            let key = try? TupleKey(bytes: bytes)
+        else { return try form.text(of: bytes, what) }
+        return key.description
     }
 
     private func printPage(_ keyspace: Keyspace, _ range: ScanRange) async throws {
@@ -111,9 +133,9 @@ struct ScanCommand: AsyncParsableCommand {
         _ = try await visit(keyspace, range) { items in
             var lines: [UInt8] = []
             for item in items {
-                let key = try form.text(of: item.key, "key \(item.key)")
+                let key = try text(of: item.key, "key \(item.key)")
                 let value =
-                    try keysOnly ? nil : form.text(of: item.value.bytes, "value of \(item.key)")
+                    try keysOnly ? nil : text(of: item.value.bytes, "value of \(item.key)")
                 TabSeparated.write(key: Bytes(key), value: value.map { Bytes($0) }, to: &lines)
             }
             try await output.write(lines)

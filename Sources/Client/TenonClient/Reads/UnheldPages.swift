@@ -2,41 +2,27 @@ internal import TenonCore
 internal import TenonDispatch
 internal import TenonWire
 
-/// The pages of a scan inside a transaction.
-///
-/// Each page has the newest values, because the commit confirms all pages together. So the tablets
-/// keep no history for the scan, and a scan that stops early leaves nothing behind.
-struct TransactionPages {
+/// The pages of a scan for which the tablets keep no history, so that a scan that stops early leaves
+/// nothing behind. Without a version, each page has the newest values.
+struct UnheldPages {
     /// All stored keys of a part of the range.
     typealias Page = (items: [Item], range: KeyInterval)
 
     private let keyspace: Keyspace
     private let range: ScanRange
+    private let version: Version?
     private let deadline: Instant
     /// The keys that no page has covered yet; nil after the last page.
     private var rest: KeyInterval?
 
-    /// - Throws: `invalid` for an empty range, and for a cluster that cannot confirm scans.
-    init(of range: ScanRange, in keyspace: Keyspace, _ deadline: Instant) async throws(TenonError) {
-        try Keyspace.check(from: range.from, to: range.to)
-        try await TransactionPages.requireLogic(of: keyspace.client, deadline)
-        (self.keyspace, self.range, self.deadline) = (keyspace, range, deadline)
-        rest = KeyInterval(lower: range.from, upper: range.to)
-    }
-
-    /// Checks the logic version, because older programs cannot even decode the requests (Rule U1).
-    private static func requireLogic(of client: TenonClient, _ deadline: Instant)
+    /// - Throws: `invalid` for a range that ends before its start, or below logic version 4.
+    init(of range: ScanRange, at version: Version?, in keyspace: Keyspace, _ deadline: Instant)
         async throws(TenonError)
     {
-        var logic = try await client.directory(deadline: deadline).logic.inForce
-        for _ in 0..<Dispatch.directoriesToCheck where logic < .aging {
-            logic = try await client.describe(deadline: deadline).logic.inForce
-        }
-        guard logic < .aging else { return }
-        throw TenonError(
-            .invalid, .notApplied,
-            "a scan in a transaction needs logic version \(LogicVersion.aging), and the cluster has "
-                + "\(logic): upgrade all nodes, then run `tenon upgrade finish`")
+        if range.from != range.to { try Keyspace.check(from: range.from, to: range.to) }
+        try await keyspace.client.require(.aging, for: "a scan in a transaction or page", deadline)
+        (self.keyspace, self.range, self.deadline) = (keyspace, range, deadline)
+        (self.version, rest) = (version, range.keys)
     }
 
     /// Returns the next page, with at most `limit` keys; nil at the end of the range.
@@ -63,7 +49,7 @@ struct TransactionPages {
         let part = tablet.part(from: range.from, to: range.to)
         var covered = left.clipped(to: KeyInterval(lower: part.from, upper: part.to))
         var request = ScanRequest(
-            from: part.from, to: part.to, limit: limit, isReversed: isReversed)
+            from: part.from, to: part.to, limit: limit, isReversed: isReversed, at: version)
         request.holdsHistory = false
         // Only a token has space for the successor of the longest key.
         request.page = (isReversed ? covered.upper : covered.lower).map {

@@ -1,0 +1,40 @@
+internal import TenonCore
+internal import TenonDispatch
+
+/// The client's part in appends (Rule S15).
+extension Keyspace {
+    /// Gives the appends tie-breakers in the order of their steps. A random start keeps them apart
+    /// from those of other open transactions. The repetitions of a given session get the same ones.
+    func numberingAppends(of transaction: Transaction, _ deadline: Instant) async throws(TenonError)
+        -> Transaction
+    {
+        try await client.require(.judging, for: "an append", deadline)
+        let seed = context?.session?.client.low ?? .random(in: 0 ... .max)
+        var next = UInt32(seed % (UInt64(UInt32.max) - UInt64(Limits.transactionOperationsMax)))
+        func numbered(_ step: Operation) -> Operation {
+            guard case .append(let key, let value) = step else { return step }
+            next += 1
+            return .append(AppendedKey(prefix: key.prefix, tieBreaker: next), value: value)
+        }
+        var result = transaction
+        (result.then, result.else) = (
+            transaction.then.map(numbered), transaction.else.map(numbered)
+        )
+        return result
+    }
+
+    /// Waits until the tablets of the appends have applied their commit.
+    ///
+    /// The version of the commit can come from the faster clock of another tablet. Until then, a
+    /// later append could get a lower version, and so lie before these appends.
+    func awaitAppends(among steps: [Operation], _ deadline: Instant) async throws(TenonError) {
+        let keys = Dictionary(steps.compactMap(\.appendedKey).map { ($0.prefix, $0.template) }) {
+            first, _ in first
+        }
+        do {
+            _ = try await readMany(keys.values.sorted(), timeout: deadline.timeLeft)
+        } catch {
+            throw error.withUnknownOutcome
+        }
+    }
+}

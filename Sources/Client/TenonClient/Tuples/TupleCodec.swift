@@ -1,0 +1,138 @@
+internal import TenonCore
+
+/// FoundationDB's tuple encoding. Each part is a type code and a body, and each value has exactly
+/// one encoding.
+///
+/// Source: design/tuple.md of FoundationDB.
+struct TupleCodec {
+    private enum Code {
+        static let null: UInt8 = 0x00
+        static let bytes: UInt8 = 0x01
+        static let text: UInt8 = 0x02
+        static let tuple: UInt8 = 0x05
+        /// The code of an integer is this number, plus or minus the integer's length.
+        static let zero: UInt8 = 0x14
+        static let double: UInt8 = 0x21
+        static let no: UInt8 = 0x26
+        static let yes: UInt8 = 0x27
+        static let uuid: UInt8 = 0x30
+        /// Follows each zero byte that does not end its part.
+        static let escape: UInt8 = 0xFF
+    }
+
+    /// Integers with this number of bytes or more state their length in a further byte.
+    private static let longInteger = 9
+
+    private let bytes: Bytes
+    private var place = 0
+
+    // MARK: Encoding
+
+    static func encode(_ parts: [TupleKey.Part]) -> [UInt8] { parts.flatMap(encode) }
+
+    private static func encode(_ part: TupleKey.Part) -> [UInt8] {
+        switch part {
+        case .null: [Code.null]
+        case .bytes(let bytes): [Code.bytes] + escaped(bytes.array)
+        case .text(let text): [Code.text] + escaped(Array(text.utf8))
+        case .tuple(let key):
+            [Code.tuple] + key.parts.flatMap { $0 == .null ? [0, Code.escape] : encode($0) } + [0]
+        case .integer(let number): encode(number)
+        case .double(let number):
+            [Code.double] + bigEndian(number.bitPattern ^ (number.sign == .minus ? .max : 1 << 63))
+        case .bool(let isTrue): [isTrue ? Code.yes : Code.no]
+        case .uuid(let bits): [Code.uuid] + bigEndian(bits)
+        case .stamp(let version, let tieBreaker):
+            [AppendedKey.mark] + bigEndian(version.rawValue) + bigEndian(tieBreaker)
+        }
+    }
+
+    private static func encode(_ number: Int128) -> [UInt8] {
+        let digits = [UInt8](bigEndian(number.magnitude).drop { $0 == 0 })
+        let body = digits.count < longInteger ? digits : [UInt8(digits.count)] + digits
+        let step = UInt8(min(digits.count, longInteger))
+        return number < 0 ? [Code.zero - step] + body.map(~) : [Code.zero + step] + body
+    }
+
+    private static func escaped(_ bytes: [UInt8]) -> [UInt8] {
+        (bytes.contains(0) ? bytes.flatMap { $0 == 0 ? [0, Code.escape] : [$0] } : bytes) + [0]
+    }
+
+    private static func bigEndian<Number: FixedWidthInteger>(_ number: Number) -> [UInt8] {
+        (0..<Number.bitWidth / 8).reversed().map { UInt8(truncatingIfNeeded: number >> (8 * $0)) }
+    }
+
+    // MARK: Decoding
+
+    /// The deepest nesting that is decoded. Each level encodes its content again.
+    private static let depthMax = 8
+
+    /// Returns nil if the bytes are not the encoding of any parts.
+    static func decode(_ bytes: Bytes) -> [TupleKey.Part]? {
+        var codec = TupleCodec(bytes: bytes)
+        var (parts, outer) = ([TupleKey.Part](), [[TupleKey.Part]]())
+        while let code = codec.take(1)?[0] {
+            if code == Code.tuple {
+                guard outer.count < depthMax else { return nil }
+                outer.append(exchange(&parts, with: []))
+            } else if code == Code.null, !outer.isEmpty, !codec.takeEscape() {
+                parts = outer.removeLast() + [.tuple(TupleKey(parts: parts))]
+            } else {
+                guard let part = codec.part(after: code) else { return nil }
+                parts.append(part)
+            }
+        }
+        return outer.isEmpty ? parts : nil
+    }
+
+    private mutating func part(after code: UInt8) -> TupleKey.Part? {
+        switch code {
+        case Code.null: return .null
+        case Code.bytes: return unescaped().map { .bytes($0) }
+        case Code.text: return unescaped()?.text.map { .text($0) }
+        case Code.zero - 9...Code.zero + 9: return integer(after: code).map { .integer($0) }
+        case Code.double:
+            return number(8).map(UInt64.init).map {
+                .double(Double(bitPattern: $0 ^ ($0 >> 63 == 1 ? 1 << 63 : .max)))
+            }
+        case Code.no, Code.yes: return .bool(code == Code.yes)
+        case Code.uuid: return number(16).map { .uuid($0) }
+        case AppendedKey.mark:
+            guard let version = number(8), let tieBreaker = number(4) else { return nil }
+            return .stamp(Version(UInt64(version)), UInt32(tieBreaker))
+        default: return nil
+        }
+    }
+
+    private mutating func integer(after code: UInt8) -> Int128? {
+        let (start, flip): (Int, UInt8) = (place - 1, code < Code.zero ? .max : 0)
+        var count = abs(Int(code) - Int(Code.zero))
+        if count == Self.longInteger { count = number(1, flipping: flip).map(Int.init) ?? .max }
+        guard count <= 16, let magnitude = number(count, flipping: flip) else { return nil }
+        let value = Int128(truncatingIfNeeded: flip == 0 ? magnitude : 0 &- magnitude)
+        return Bytes(Self.encode(value)) == bytes[start..<place] ? value : nil
+    }
+
+    private mutating func number(_ count: Int, flipping flip: UInt8 = 0) -> UInt128? {
+        take(count)?.array.reduce(0) { $0 << 8 | UInt128($1 ^ flip) }
+    }
+
+    private mutating func unescaped() -> Bytes? {
+        var found: [UInt8] = []
+        while let byte = take(1)?[0] {
+            if byte == 0, !takeEscape() { return Bytes(found) }
+            found.append(byte)
+        }
+        return nil
+    }
+
+    private mutating func takeEscape() -> Bool {
+        place < bytes.count && bytes[place] == Code.escape && take(1) != nil
+    }
+
+    private mutating func take(_ count: Int) -> Bytes? {
+        guard count <= bytes.count - place else { return nil }
+        place += count
+        return bytes[place - count..<place]
+    }
+}
