@@ -50,7 +50,7 @@ private func parseText(_ text: String) {
     checkRoundTrip(text, Base64.decode, Base64.encode)
     checkRoundTrip(text, TraceContext.init(traceparent:), \.text)
     _ = (Timestamp(moment: text), WallTime(endDate: text), Holder(text))
-    _ = (try? Endpoint.list(text), try? Locality(parsing: text), try? IdempotencyKey(text))
+    _ = (try? Endpoint.list(text), try? Locality(parsing: text), IdempotencyKey(text))
 }
 
 /// Calls the decoders behind the checksum of a frame, which a fuzzer cannot guess.

@@ -23,9 +23,9 @@ struct JSONRequestTests {
 
     @Test func `a txn can adjust a number, but gives it no lifetime`() throws {
         let start = #"{"op":"txn","then":[{"op":"adjust","key":"k","amount":-1,"#
-        guard case .transaction(_, let steps, _) = try request(start + #""min":0}]}"#).work
+        guard case .transaction(let parsed, _) = try request(start + #""min":0}]}"#).work
         else { throw InputError("another request") }
-        #expect(steps == [.add(Addition(key: "k", amount: -1, lowest: 0).shared)])
+        #expect(parsed.then == [.add(Addition(key: "k", amount: -1, lowest: 0).shared)])
         #expect(problem(start + #""expiresInMs":5}]}"#) != nil)
     }
 
@@ -144,11 +144,11 @@ struct JSONRequestTests {
             {"op":"deleteRange","prefix":"p/"}],
             "else":[{"op":"get","key":"a"}]}
             """
-        guard case .transaction(let conditions, let then, let otherwise) = try request(text).work
-        else {
+        guard case .transaction(let parsed, explains: false) = try request(text).work else {
             Issue.record("no transaction")
             return
         }
+        let (conditions, then, otherwise) = (parsed.conditions, parsed.then, parsed.else)
         #expect(
             conditions == [
                 KeyCondition(key: "a", condition: .value("1")),

@@ -2,6 +2,7 @@ import NIOHTTP1
 import TenonClient
 import TenonCore
 import TenonOperations
+import TenonRequests
 import TenonWire
 import Testing
 
@@ -57,7 +58,7 @@ import Testing
 
     @Test func `an idempotency key names one session for each principal`() throws {
         func session(_ key: String, of principal: String = "a") throws -> Session {
-            try IdempotencyKey(key).session(of: principal, at: ClusterMoment(time: time))
+            try #require(IdempotencyKey(key)).session(of: principal, at: time)
         }
         let key = "01900000-0000-7abc-8000-000000000001"
         #expect(try session(key) == session("\"\(key.uppercased())\""))
@@ -65,36 +66,45 @@ import Testing
         #expect(try session(key).firstIssue.wallTime == time)
         #expect(try session(key).client != session(key, of: "b").client)
         #expect(try session(key).client != session(key.dropLast() + "2").client)
-        #expect(status { _ = try session("01900000-0000-4abc-8000-000000000001") } == 400)
-        #expect(status { _ = try session("01900000-03e8-7abc-8000-000000000001") } == 200)
-        #expect(status { _ = try session("01900000-03e9-7abc-8000-000000000001") } == 422)
-        #expect(status { _ = try session("ffffffff-ffff-7fff-ffff-ffffffffffff") } == 422)
+        #expect(IdempotencyKey("01900000-0000-4abc-8000-000000000001") == nil)
+        _ = try session("01900000-03e8-7abc-8000-000000000001")
+        for early in ["01900000-03e9-7abc-8000-000000000001", "ffffffffffff7fffffffffffffffffff"] {
+            let error = #expect(throws: TenonError.self) { try session(early) }
+            #expect(error?.status.code == 422)
+        }
     }
 
-    @Test func `a node that lacks the cluster's time does not blame the client's clock`() throws {
-        let key = try IdempotencyKey("01900000-03e9-7abc-8000-000000000001")
+    @Test func `a node that lacks the cluster's time does not blame the client's clock`()
+        async throws
+    {
+        let key = try #require(IdempotencyKey("01900000-03e9-7abc-8000-000000000001"))
         let moment = ClusterMoment(time: time, isAgreed: false)
-        #expect(status { _ = try key.session(of: "a", at: moment) } == 503)
+        let answer = try await key.run(.get(key: "a"), of: "a", at: moment) { _ in
+            Response(json: [:])
+        }
+        #expect(answer.status == .serviceUnavailable)
     }
 
     @Test(arguments: [LogicVersion.combining, .judging])
     func `a key of another logic version is tried once in each form`(logic: LogicVersion)
         async throws
     {
-        let key = try IdempotencyKey("01900000-0000-7abc-8000-000000000001")
+        let key = try #require(IdempotencyKey("01900000-0000-7abc-8000-000000000001"))
         var sequences: [UInt64] = []
-        let result = try await key.run(
-            .put(key: "a", value: "1", condition: .none), of: "a",
-            at: ClusterMoment(time: time, logic: logic)
-        ) { session throws(TenonError) in
-            sequences.append(session.sequence.rawValue)
-            throw TenonError(.invalid, .notApplied, WriteFingerprint.Conflict.otherForm.rawValue)
+        let error = await #expect(throws: TenonError.self) {
+            try await key.run(
+                .put(key: "a", value: "1", condition: .none), of: "a",
+                at: ClusterMoment(time: time, logic: logic)
+            ) { session throws(TenonError) in
+                sequences.append(session.sequence.rawValue)
+                throw TenonError(
+                    .invalid, .notApplied, WriteFingerprint.Conflict.otherForm.rawValue)
+            }
         }
         // Nodes of all releases must derive this number.
         let marked: UInt64 = 0xF7B3_C767_C960_0000
         #expect(sequences == (logic == .judging ? [marked, 1] : [1, marked]))
-        #expect(throws: TenonError.self) { try result.get() }
-        if case .failure(let error) = result { #expect(error.status == .conflict) }
+        #expect(error?.status == .conflict)
     }
 
     @Test func `a new connection displaces the idlest, and never a running request`() {

@@ -36,4 +36,4 @@
 // - `Site/Resource.swift`: all paths, with their methods and the right that each needs.
 // - `Site/Gatekeeper.swift`: the checks of transport, origin and principal.
 // - `Server/HTTPConnection.swift`: the life of a connection, with its deadlines.
-// - `Gateway/Gateway.swift`: reads and writes. `WatchCall` and `LockCall` are beside it.
+// - `Gateway/Gateway.swift`: reads and writes. Watches and locks are beside it.

@@ -91,14 +91,48 @@ package enum AnswerJSON {
 
     /// The answer to a scan.
     package static func page(_ page: ScanPage) -> JSON {
-        let items = page.items.map { item in
-            JSON.object([.init("key", bytes: item.key)] + JSON.members(of: item.value))
-        }
-        var members = [JSON.Member("items", .array(items))]
+        var members = [member(of: page.items)]
         if let next = page.next {
             members.append(.init("page", .string(Base64.encode(next.bytes))))
         }
         return ok(members, at: page.at, page.age)
+    }
+
+    /// The answer to a page.
+    static func page(_ page: KeyPage) -> JSON {
+        let next = page.next.map { [JSON.Member("next", .string($0.description))] } ?? []
+        return ok([member(of: page.items)] + next, at: nil)
+    }
+
+    private static func member(of items: [Item]) -> JSON.Member {
+        let objects = items.map { item in
+            JSON.object([.init("key", bytes: item.key)] + JSON.members(of: item.value))
+        }
+        return JSON.Member("items", .array(objects))
+    }
+
+    /// The answer to a snapshot.
+    static func snapshot(_ version: Version) -> JSON {
+        ok([.init("version", .version(version))], at: nil)
+    }
+
+    /// The answer to a transaction that names the cause of its failure.
+    static func explained(
+        _ result: TransactionResult, of transaction: Transaction, valueBytesMax: Int
+    ) -> JSON {
+        if result.succeeded { return transacted(result, valueBytesMax: valueBytesMax) }
+        let failed: [JSON.Member] =
+            transaction.cause(of: result).map {
+                [
+                    .init("by", $0.isCondition ? "condition" : "addition"),
+                    .init("key", bytes: $0.key),
+                ] + JSON.found($0.current)
+            } ?? [.init("by", "range")]
+        return ok(
+            [
+                .init("succeeded", false), .init("results", .array([])),
+                .init("failed", .object(failed)), .init("version", .version(result.version)),
+            ], at: result.at)
     }
 
     /// The answer to a transaction. The transaction has run, so values that do not fit cause no

@@ -3,15 +3,6 @@ import TenonCore
 package import TenonText
 
 extension JSONRequest {
-    /// Executes the request, and returns its answer without the `id`.
-    package func answer(_ client: TenonClient) async -> JSON {
-        do throws(TenonError) {
-            return try await perform(on: client.keyspace(keyspace))
-        } catch {
-            return AnswerJSON.failure(error)
-        }
-    }
-
     /// Executes the request on its keyspace, and returns the answer without the `id`.
     package func perform(on keys: Keyspace) async throws(TenonError) -> JSON {
         switch work {
@@ -29,6 +20,7 @@ extension JSONRequest {
         case .getWithLifetime(let key, let staleness):
             AnswerJSON.gotWithLifetime(
                 try await keys.readWithLifetime(key, staleness: staleness, timeout: timeout))
+        case .getMany([], _, _): throw TenonError(.invalid, .notApplied, "no key was given")
         case .getMany(let list, let at, let staleness):
             AnswerJSON.gotMany(
                 try await keys.readMany(list, at: at, staleness: staleness, timeout: timeout))
@@ -42,11 +34,18 @@ extension JSONRequest {
                 try await keys.readPage(
                     range, limit: limit, at: at, staleness: staleness, page: page,
                     timeout: timeout))
-        case .transaction(let conditions, let then, let otherwise):
-            AnswerJSON.transacted(
-                try await keys.transaction(
-                    if: conditions, then: then, else: otherwise, timeout: timeout),
+        case .page(let range, let limit, let at, let cursor):
+            AnswerJSON.page(
+                try await keys.page(range, limit: limit, after: cursor, at: at, timeout: timeout))
+        case .snapshot(let ranges):
+            AnswerJSON.snapshot(try await keys.snapshotVersion(of: ranges, timeout: timeout))
+        case .transaction(let transaction, explains: true):
+            AnswerJSON.explained(
+                try await keys.run(transaction, timeout: timeout), of: transaction,
                 valueBytesMax: keys.readBytesMax)
+        case .transaction(let transaction, explains: false):
+            AnswerJSON.transacted(
+                try await keys.run(transaction, timeout: timeout), valueBytesMax: keys.readBytesMax)
         }
     }
 

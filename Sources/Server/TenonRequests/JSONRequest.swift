@@ -15,7 +15,10 @@ package struct JSONRequest: Sendable {
         case delete(Bytes, Condition)
         case deleteRange(from: Bytes, to: Bytes?)
         case scan(ScanRange, limit: Int, at: Version?, page: ScanToken?, Staleness)
-        case transaction([KeyCondition], then: [Operation], else: [Operation])
+        case page(ScanRange, limit: Int, at: Version?, after: PageCursor?)
+        case snapshot([KeyInterval])
+        /// If the transaction `explains`, its answer names the cause of a failure.
+        case transaction(Transaction, explains: Bool)
     }
 
     /// The `id` of the request, which the answer repeats unchanged; nil if the request has none.
@@ -97,16 +100,42 @@ extension JSONRequest {
                 try json.range(isReversed: try json.flag("reverse")),
                 limit: try json.count("limit", 1...Limits.scanItemsMax) ?? 1_000,
                 at: try json.version("at"), page: try page.map(token), try json.staleness())
+        case "page":
+            try accept(JSON.rangeFields + ["reverse", "limit", "at", "after"])
+            return .page(
+                try json.range(isReversed: try json.flag("reverse")),
+                limit: try json.count("limit", 1...Limits.scanItemsMax) ?? 1_000,
+                at: try json.version("at"), after: try json.text("after").map(cursor))
+        case "snapshot":
+            try accept(["of"])
+            return .snapshot(json["of"] == nil ? [.everything] : try json.ranges("of"))
         case "txn":
-            try accept(["if", "then", "else"])
-            return .transaction(
-                try json.list("if").map(keyCondition), then: try json.list("then").map(operation),
-                else: try json.list("else").map(operation))
+            try accept(["if", "scanned", "then", "else", "explain"])
+            return try transaction(json)
         default:
             throw InputError(
                 "\"\(name)\" is no op; there are put, add, get, getMany, delete, deleteRange, scan, "
-                    + "txn, and in `tenon pipe` also watch and unwatch")
+                    + "page, snapshot, txn, and in `tenon pipe` also watch, unwatch, lock, renew "
+                    + "and unlock")
         }
+    }
+
+    private static func transaction(_ json: JSON) throws(InputError) -> Work {
+        let transaction = Transaction(
+            conditions: try json.list("if").map(keyCondition), scanned: try json.ranges("scanned"),
+            then: try json.list("then").map(operation), else: try json.list("else").map(operation))
+        let explains = try json.flag("explain")
+        guard !explains || transaction.else.isEmpty else {
+            throw InputError("give \"explain\" or \"else\", not both")
+        }
+        return .transaction(explains ? transaction.explaining : transaction, explains: explains)
+    }
+
+    private static func cursor(_ text: String) throws(InputError) -> PageCursor {
+        guard let cursor = PageCursor(text) else {
+            throw InputError("\"after\" is no cursor: pass the \"next\" of a page unchanged")
+        }
+        return cursor
     }
 
     private static func read(_ json: JSON) throws(InputError) -> Work {
@@ -160,191 +189,13 @@ extension JSONRequest {
             try json.accept(["op"] + JSON.rangeFields, in: "deleteRange in a txn")
             let range = try json.range()
             return .deleteRange(from: range.from, to: range.to)
-        default: throw InputError("an op of a txn is put, add, adjust, get, delete or deleteRange")
-        }
-    }
-}
-
-/// Reads the fields of a request. A field can be absent. A field of a wrong type is an error, and
-/// never becomes a default.
-extension JSON {
-    fileprivate static let stalenessFields = ["staleWithinMs", "stale"]
-    fileprivate static let additionFields = [
-        "key", "amount", "min", "max", "expiresInMs", "keepLifetime",
-    ]
-    static let rangeFields = ["prefix", "from", "to"]
-    fileprivate static let conditionFields = ["absent", "version", "value"]
-    /// The fields with bytes. Each of them has a second form in base64, with the suffix `64`.
-    private static let byteFields: Set = ["key", "keys", "value", "prefix", "from", "to"]
-
-    /// Throws an error if the object has a field that is not in `fields`. If such a field were
-    /// ignored, a request could change more keys than its author wants.
-    ///
-    /// - Parameter owner: the name of the request or of its part, for the message.
-    func accept(_ fields: [String], in owner: String) throws(InputError) {
-        guard case .object(let members) = self else { return }
-        for name in members.map(\.name) where !fields.contains(name) {
-            let plain = name.hasSuffix("64") ? String(name.dropLast(2)) : name
-            guard fields.contains(plain), JSON.byteFields.contains(plain) else {
-                throw InputError(
-                    "\(owner) has no field \"\(name)\"; its fields are "
-                        + fields.joined(separator: ", "))
-            }
-        }
-    }
-
-    /// Reads a string.
-    func text(_ name: String) throws(InputError) -> String? {
-        switch self[name] {
-        case nil: return nil
-        case .string(let text)?: return text
-        default: throw InputError("\"\(name)\" is not a string")
-        }
-    }
-
-    /// Reads a truth value; false if the field is absent.
-    func flag(_ name: String) throws(InputError) -> Bool {
-        switch self[name] {
-        case nil: return false
-        case .bool(let flag)?: return flag
-        default: throw InputError("\"\(name)\" is not true or false")
-        }
-    }
-
-    /// Reads a whole number within `bounds`.
-    package func count(
-        _ name: String, _ bounds: ClosedRange<Int>
-    ) throws(InputError) -> Int? {
-        guard let value = self[name] else { return nil }
-        guard case .number(let text) = value,
-            let count = Int(text.dropLast(text.hasSuffix(".0") ? 2 : 0)), bounds.contains(count)
-        else { throw InputError("\"\(name)\" is not a number from \(bounds)") }
-        return count
-    }
-
-    /// Reads the lifetime of a value from `expiresInMs`.
-    fileprivate func lifetime() throws(InputError) -> TimeSpan? {
-        try count("expiresInMs", 1...Limits.lifetimeMax.wholeMilliseconds).map(
-            TimeSpan.milliseconds)
-    }
-
-    fileprivate func addition() throws(InputError) -> Addition {
-        guard let amount = try count("amount", .min ... .max) else {
-            throw InputError("\"amount\" is missing")
-        }
-        let lowest = try count("min", .min ... .max) ?? .min
-        let highest = try count("max", .min ... .max) ?? .max
-        var addition = Addition(
-            key: try bytesNeeded("key"), amount: Int64(amount),
-            lowest: Int64(lowest), highest: Int64(highest))
-        (addition.lifetime, addition.keepsLifetime) = (try lifetime(), try flag("keepLifetime"))
-        return addition
-    }
-
-    /// Reads the accepted age of the data: `staleWithinMs` in milliseconds, or `stale` for any age.
-    fileprivate func staleness() throws(InputError) -> Staleness {
-        let bound = try count("staleWithinMs", 1...Int(UInt32.max))
-        let isAny = try flag("stale")
-        guard bound == nil || !isAny else {
-            throw InputError("give \"staleWithinMs\" or \"stale\", not both")
-        }
-        if let bound { return .within(milliseconds: UInt32(bound)) }
-        return isAny ? .any : .none
-    }
-
-    fileprivate func version(_ name: String) throws(InputError) -> Version? {
-        let digits: Substring
-        switch self[name] {
-        case nil: return nil
-        case .string(let text)?: digits = text[...]
-        case .number(let text)?: digits = text.dropLast(text.hasSuffix(".0") ? 2 : 0)
-        default: digits = ""
-        }
-        guard digits.count < 20, digits.first != "+", let number = UInt64(digits) else {
-            throw InputError("\"\(name)\" is not a version: give all its decimal digits")
-        }
-        return Version(number)
-    }
-
-    /// Reads a byte string: the field `name` as text, or the field with the suffix `64` in base64.
-    func bytes(_ name: String) throws(InputError) -> Bytes? {
-        let plain = try text(name)
-        guard let encoded = try text(name + "64") else { return plain.map { Bytes($0) } }
-        guard plain == nil else { throw InputError("give \"\(name)\" or \"\(name)64\", not both") }
-        guard let bytes = Base64.decode(encoded) else {
-            throw InputError("\"\(name)64\" is not base64")
-        }
-        return bytes
-    }
-
-    fileprivate func bytesNeeded(_ name: String) throws(InputError) -> Bytes {
-        guard let bytes = try bytes(name) else { throw InputError("\"\(name)\" is missing") }
-        return bytes
-    }
-
-    fileprivate func list(_ name: String) throws(InputError) -> [JSON] {
-        switch self[name] {
-        case nil: return []
-        case .array(let items)?: return items
-        default: throw InputError("\"\(name)\" is not a list")
-        }
-    }
-
-    /// Reads a list of keys: `keys` as text, or `keys64` in base64.
-    fileprivate func keys() throws(InputError) -> [Bytes] {
-        let plain = try list("keys").map { item throws(InputError) in
-            guard case .string(let text) = item else { throw InputError("a key is a string") }
-            return Bytes(text)
-        }
-        let encoded = try list("keys64").map { item throws(InputError) in
-            guard case .string(let text) = item, let bytes = Base64.decode(text) else {
-                throw InputError("an item of \"keys64\" is not base64")
-            }
-            return bytes
-        }
-        guard plain.isEmpty || encoded.isEmpty else {
-            throw InputError("give \"keys\" or \"keys64\", not both")
-        }
-        return plain + encoded
-    }
-
-    /// Reads a range of keys: `prefix`, or `from` and `to`. Without these fields, the range has all
-    /// keys.
-    func range(isReversed: Bool = false) throws(InputError) -> ScanRange {
-        let (from, to) = (try bytes("from"), try bytes("to"))
-        guard let prefix = try bytes("prefix") else {
-            return ScanRange(from: from ?? Bytes(), to: to, isReversed: isReversed)
-        }
-        guard from == nil, to == nil else {
-            throw InputError("give \"prefix\", or \"from\" and \"to\", not both")
-        }
-        return ScanRange(prefix: prefix, isReversed: isReversed)
-    }
-
-    /// Reads the condition in the object `name`. Without this object, there is no condition.
-    fileprivate func condition(_ name: String) throws(InputError) -> Condition {
-        guard let object = self[name] else { return .none }
-        guard case .object = object else { throw InputError("\"\(name)\" is not an object") }
-        try object.accept(JSON.conditionFields, in: "\"\(name)\"")
-        let condition = try object.conditionMembers()
-        guard condition != .none else {
-            throw InputError("\"\(name)\" needs \"absent\", \"version\" or \"value\"")
-        }
-        return condition
-    }
-
-    /// Reads the condition from `absent`, `version` or `value`. Two of these members together are
-    /// an error.
-    fileprivate func conditionMembers() throws(InputError) -> Condition {
-        let version = try version("version")
-        let value = try bytes("value")
-        let isAbsent = try flag("absent")
-        switch (isAbsent, version, value) {
-        case (true, nil, nil): return .absent
-        case (false, let version?, nil): return .version(version)
-        case (false, nil, let value?): return .value(value)
-        case (false, nil, nil): return .none
-        default: throw InputError("a condition is one of \"absent\", \"version\" and \"value\"")
+        case "append":
+            try json.accept(["op", "prefix", "value"], in: "append in a txn")
+            let key = AppendedKey(prefix: try json.bytesNeeded("prefix"), tieBreaker: 0)
+            return .append(key, value: try json.bytesNeeded("value"))
+        default:
+            throw InputError(
+                "an op of a txn is put, add, adjust, append, get, delete or deleteRange")
         }
     }
 }

@@ -24,4 +24,5 @@
 //
 // - `JSONRequest.swift`: the operations and their fields.
 // - `AnswerJSON.swift`: the answers.
+// - `PipeCall.swift`, `JSONLock.swift` and `IdempotencyKey.swift`: locks, and writes that run once.
 // - `JSONWatch.swift` and `WatchFeed.swift`: a watch, and its messages.

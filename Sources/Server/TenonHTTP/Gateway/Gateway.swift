@@ -38,9 +38,9 @@ struct Gateway: Sendable {
                 await call.run(on: keys.with(context), into: stream)
             }
         case (.lock(let keyspace, let key), _):
-            let call = try LockCall(request, key: key)
+            let call = try JSONLock(request, key: key)
             return try await using(keyspace, for: request, at: moment, writing: call.write) {
-                keys, context throws(TenonError) in try await call.run(on: keys, context)
+                keys, context throws(TenonError) in try await call.answer(on: keys, context)
             }
         default:
             let call = try Gateway.call(of: request)
@@ -62,7 +62,7 @@ struct Gateway: Sendable {
         _ body: (Keyspace, CallContext) async throws(TenonError) -> Response
     ) async throws(Response) -> Response {
         let headers = request.head.headers
-        let key = try headers.first(name: "Idempotency-Key").map(IdempotencyKey.init)
+        let key = try headers.first(name: "Idempotency-Key").map(Gateway.idempotencyKey)
         let trace = headers.first(name: "traceparent").flatMap(TraceContext.init) ?? .none
         let entry = try clients.take(request.visitor.token)
         defer { entry.giveBack() }
@@ -73,15 +73,19 @@ struct Gateway: Sendable {
             defer { context.claim?.releaseAll() }
             return try await body(entry.client.keyspace(keyspace), context)
         }
-        var result: Result<Response, TenonError>?
-        if let key, let write = write() {
-            result = try await key.run(write, of: request.visitor.name, at: moment, attempt)
-        }
         do throws(TenonError) {
-            return if let result { try result.get() } else { try await attempt(nil) }
+            guard let key, let write = write() else { return try await attempt(nil) }
+            return try await key.run(write, of: request.visitor.name, at: moment, attempt)
         } catch {
             return Response(error, id: id)
         }
+    }
+
+    private static func idempotencyKey(_ header: String) throws(Response) -> IdempotencyKey {
+        guard let key = IdempotencyKey(header) else {
+            throw .malformed("the header Idempotency-Key needs a UUID of version 7")
+        }
+        return key
     }
 
     /// Returns the work with the parts of a request for a key that JSON has no cheap form for.
@@ -189,6 +193,10 @@ struct Gateway: Sendable {
         if case .string(let page) = json["page"], (try? AnswerJSON.token(page)) == nil {
             return true
         }
+        if json["op"] == "page", case .string(let cursor) = json["after"], PageCursor(cursor) == nil
+        {
+            return true
+        }
         let given = ["prefix", "from", "to"].map { json[$0] ?? json[$0 + "64"] != nil }
         return request.resource != .operation && given[0] && (given[1] || given[2])
     }
@@ -237,24 +245,13 @@ struct Gateway: Sendable {
     }
 }
 
-extension JSONRequest.Work {
-    /// The operation whose digest is the fingerprint of this work; nil for a read. All releases
-    /// must derive the same operation, or a repetition at another node would be refused.
-    fileprivate var write: Operation? {
-        switch self {
-        case .put(let key, let value, let condition):
-            .put(key: key, value: value, condition: condition)
-        case .putExpiring(let key, let value, let lifetime, let condition):
-            .transaction(
-                Transaction(
-                    conditions: [KeyCondition(key: key, condition: condition)],
-                    then: [.putExpiring(key: key, value: value, lifetime: lifetime)]))
-        case .add(let addition): .add(addition)
-        case .delete(let key, let condition): .delete(key: key, condition: condition)
-        case .deleteRange(let from, let to): .deleteRange(from: from, to: to)
-        case .transaction(let conditions, let then, let otherwise):
-            .transaction(Transaction(conditions: conditions, then: then, else: otherwise))
-        case .get, .getWithLifetime, .getMany, .scan: nil
-        }
+extension IdempotencyKey {
+    /// Runs a write at a node, whose own clock may be the wrong one.
+    func run(
+        _ write: Operation, of principal: String, at moment: ClusterMoment,
+        _ attempt: (Session) async throws(TenonError) -> Response
+    ) async throws(TenonError) -> Response {
+        guard moment.isAgreed || !isAhead(of: moment.time) else { return .starting }
+        return try await run(write, of: principal, at: moment.time, logic: moment.logic, attempt)
     }
 }

@@ -87,7 +87,7 @@ struct Pipe: AsyncParsableCommand {
 
     /// The content of a line.
     private enum Request {
-        case call(JSONRequest)
+        case call(PipeCall)
         case watch(JSONWatch, id: JSON)
         case unwatch(JSONUnwatch)
         case invalid(String)
@@ -103,7 +103,7 @@ struct Pipe: AsyncParsableCommand {
                     guard let id else { throw InputError("a watch needs an \"id\" for its lines") }
                     return (id, .watch(try JSONWatch(json, defaultTimeout: timeout), id: id))
                 case .string("unwatch"): return (id, .unwatch(try JSONUnwatch(json)))
-                default: return (id, .call(try JSONRequest(json, defaultTimeout: timeout)))
+                default: return (id, .call(try PipeCall(json, defaultTimeout: timeout)))
                 }
             } catch {
                 return (id, .invalid("\(error)"))

@@ -1,14 +1,12 @@
-import NIOHTTP1
-import TenonClient
-import TenonCore
-import TenonOperations
+package import TenonClient
+package import TenonCore
 import TenonSecurity
 import TenonText
 
-/// The header `Idempotency-Key`: a UUID of version 7, which names the session of a write (Rule S3).
+/// A UUID of version 7, which names the session of a write (Rule S3).
 ///
 /// Source: RFC 9562, section 5.7.
-struct IdempotencyKey {
+package struct IdempotencyKey: Sendable {
     /// The largest distance by which a key may be ahead of the cluster's time. A key from the
     /// future could raise the session floor of a tablet, which would then refuse other clients.
     private static let leadMax = TimeSpan.seconds(1)
@@ -17,8 +15,8 @@ struct IdempotencyKey {
     private let digits: String
     private let time: WallTime
 
-    /// Reads the value of the header, with or without quotes and hyphens.
-    init(_ text: String) throws(Response) {
+    /// Reads a UUID, with or without quotes and hyphens. Returns nil for another text.
+    package init?(_ text: String) {
         let isQuoted = text.hasPrefix("\"") && text.hasSuffix("\"")
         let groups = (isQuoted ? text.dropFirst().dropLast() : text[...]).lowercased()
             .split(separator: "-", omittingEmptySubsequences: false)
@@ -27,7 +25,7 @@ struct IdempotencyKey {
             digits.allSatisfy(\.isHexDigit),
             digits.dropFirst(12).first == "7",
             let milliseconds = UInt64(digits.prefix(12), radix: 16)
-        else { throw .malformed("the header Idempotency-Key needs a UUID of version 7") }
+        else { return nil }
         time = WallTime(milliseconds: milliseconds)
     }
 
@@ -36,42 +34,41 @@ struct IdempotencyKey {
     ///
     /// During an upgrade, the first request of the key may have had the other form of the session.
     /// The tablet then refuses, and a second attempt in that form gets the first outcome.
-    func run(
-        _ write: Operation, of principal: String, at moment: ClusterMoment,
-        _ attempt: (Session) async throws(TenonError) -> Response
-    ) async throws(Response) -> Result<Response, TenonError> {
-        let plain = try session(of: principal, at: moment)
+    package func run<Answer>(
+        _ write: Operation, of principal: String, at now: WallTime, logic: LogicVersion,
+        _ attempt: (Session) async throws(TenonError) -> Answer
+    ) async throws(TenonError) -> Answer {
+        let plain = try session(of: principal, at: now)
         var marked = plain
         let digest = Bytes(Command(operation: write).encoded()).sha256.array
         marked.sequence = WriteFingerprint(digest: Self.number(digest[..<8])).firstSequence
-        for session in moment.logic >= .judging ? [marked, plain] : [plain, marked] {
+        for session in logic >= .judging ? [marked, plain] : [plain, marked] {
             do throws(TenonError) {
-                return .success(try await attempt(session))
+                return try await attempt(session)
             } catch {
                 switch error.keyConflict {
-                case nil: return .failure(error)
+                case nil: throw error
                 case .otherForm: continue
                 case .otherWrite:
                     let remedy = ": give each write a new Idempotency-Key, and repeat it unchanged"
-                    return .failure(TenonError(.invalid, error.outcome, error.message + remedy))
+                    throw TenonError(.invalid, error.outcome, error.message + remedy)
                 }
             }
         }
-        return .failure(
-            TenonError(
-                .sessionExpired, .unknown,
-                "two requests with this Idempotency-Key met during an upgrade: read their keys"))
+        throw TenonError(
+            .sessionExpired, .unknown,
+            "two requests with this Idempotency-Key met during an upgrade: read their keys")
     }
+
+    /// Whether the key is too far ahead of the cluster's time.
+    package func isAhead(of now: WallTime) -> Bool { time > now.later(by: Self.leadMax) }
 
     /// Returns the session without a fingerprint. Its client is derived from the principal, too. So
     /// no principal can read the outcome of another principal's write by repeating its key.
-    func session(of principal: String, at moment: ClusterMoment) throws(Response) -> Session {
-        let now = moment.time
-        guard time <= now.later(by: Self.leadMax) else {
-            // The node's own clock may be the wrong one.
-            guard moment.isAgreed else { throw .starting }
-            throw Response(
-                .unprocessableEntity, error: "invalid",
+    package func session(of principal: String, at now: WallTime) throws(TenonError) -> Session {
+        guard !isAhead(of: now) else {
+            throw TenonError(
+                .invalid, .notApplied,
                 "the Idempotency-Key is ahead of the cluster's time, \(now.text): correct the "
                     + "client's clock")
         }
@@ -93,5 +90,26 @@ extension TenonError {
         guard kind == .invalid else { return nil }
         // The error of a partly applied call has a text before the reason.
         return WriteFingerprint.Conflict.allCases.first { message.hasSuffix($0.rawValue) }
+    }
+}
+
+extension JSONRequest.Work {
+    /// The operation whose digest is the fingerprint of this work; nil for a read. All releases
+    /// must derive the same operation, or a repetition at another node would be refused.
+    package var write: Operation? {
+        switch self {
+        case .put(let key, let value, let condition):
+            .put(key: key, value: value, condition: condition)
+        case .putExpiring(let key, let value, let lifetime, let condition):
+            .transaction(
+                Transaction(
+                    conditions: [KeyCondition(key: key, condition: condition)],
+                    then: [.putExpiring(key: key, value: value, lifetime: lifetime)]))
+        case .add(let addition): .add(addition)
+        case .delete(let key, let condition): .delete(key: key, condition: condition)
+        case .deleteRange(let from, let to): .deleteRange(from: from, to: to)
+        case .transaction(let transaction, _): .transaction(transaction)
+        case .get, .getWithLifetime, .getMany, .scan, .page, .snapshot: nil
+        }
     }
 }

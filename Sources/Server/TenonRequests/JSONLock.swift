@@ -1,15 +1,24 @@
-import NIOCore
-import NIOHTTP1
-import TenonClient
-import TenonCore
-import TenonDispatch
-import TenonRequests
+package import TenonClient
+package import TenonCore
+package import TenonDispatch
 import TenonSecurity
-import TenonText
+package import TenonText
 
-/// A request to `/v1/lock`. As in `Keyspace.withLock`, a lock is a key that expires, and its value
-/// names the holder. The gateway keeps no state, so any node can renew or release the lock.
-struct LockCall {
+/// A valid request for a lock, from `tenon pipe` or to `/v1/lock`.
+///
+/// As in `Keyspace.withLock`, a lock is a key that expires, and its value names the holder. No other
+/// state exists, so any process can renew or release the lock.
+package struct JSONLock: Sendable {
+    /// The `op` of the request.
+    package enum Verb: String, Sendable {
+        case lock, renew, unlock
+
+        /// The fields that the request has beside its key.
+        package var fields: [String] {
+            [self == .lock ? "waitMs" : "holder"] + (self == .unlock ? [] : ["leaseMs"])
+        }
+    }
+
     private enum Step {
         case acquire(wait: TimeSpan)
         case renew(holder: Bytes)
@@ -26,37 +35,33 @@ struct LockCall {
     private let key: Bytes
     private let step: Step
     private let lease: TimeSpan
-    private let timeout: Duration
+    let timeout: Duration
 
-    init(_ request: AdmittedRequest, key: Bytes) throws(Response) {
-        let method = request.head.method
-        let names = [method == .POST ? "waitMs" : "holder"] + (method == .DELETE ? [] : ["leaseMs"])
-        let json = JSON.object(try request.target.members(allowing: names))
+    /// Reads the ``Verb/fields`` and the timeout.
+    package init(_ verb: Verb, key: Bytes, _ json: JSON, defaultTimeout: Duration? = nil)
+        throws(InputError)
+    {
         self.key = key
-        do throws(InputError) {
-            step = try Self.step(method, json)
-            timeout = try JSONRequest.timeout(in: json)
-            lease = .milliseconds(
-                try json.count("leaseMs", 1_000...Limits.lifetimeMax.wholeMilliseconds)
-                    ?? Self.leaseMillisecondsDefault)
-        } catch {
-            throw .malformed(error.description)
-        }
+        step = try Self.step(verb, json)
+        timeout = try JSONRequest.timeout(in: json, or: defaultTimeout)
+        lease = .milliseconds(
+            try json.count("leaseMs", 1_000...Limits.lifetimeMax.wholeMilliseconds)
+                ?? Self.leaseMillisecondsDefault)
     }
 
-    private static func step(_ method: HTTPMethod, _ json: JSON) throws(InputError) -> Step {
-        if method == .POST {
+    private static func step(_ verb: Verb, _ json: JSON) throws(InputError) -> Step {
+        if verb == .lock {
             let wait = try json.count("waitMs", 0...waitMillisecondsMax) ?? 0
             return .acquire(wait: .milliseconds(wait))
         }
         guard case .string(let holder) = json["holder"], !holder.isEmpty else {
-            throw InputError("the parameter holder is missing: take it from the answer to POST")
+            throw InputError("the holder is missing: take it from the answer to the acquisition")
         }
-        return method == .PUT ? .renew(holder: Bytes(holder)) : .release(holder: Bytes(holder))
+        return verb == .renew ? .renew(holder: Bytes(holder)) : .release(holder: Bytes(holder))
     }
 
     /// The write that an idempotency key stands for. A repetition may have another lease and wait.
-    var write: Operation? {
+    package var write: Operation? {
         switch step {
         case .acquire: .putExpiring(key: key, value: Bytes(), lifetime: .zero)
         case .renew: nil
@@ -65,7 +70,7 @@ struct LockCall {
     }
 
     /// Runs the request. `keys` has no context, because a renewal must never get an old outcome.
-    func run(on keys: Keyspace, _ context: CallContext) async throws(TenonError) -> Response {
+    package func run(on keys: Keyspace, _ context: CallContext) async throws(TenonError) -> JSON {
         do throws(TenonError) {
             switch step {
             case .acquire(let wait): return try await acquire(on: keys, context, wait: wait)
@@ -73,22 +78,28 @@ struct LockCall {
             case .release(let holder):
                 try await keys.with(context).delete(key, if: .value(holder), timeout: timeout)
             }
-            return Response(json: ["ok": true])
+            return ["ok": true]
         } catch {
-            if case .acquire = step, error.kind == .conflict, error.outcome == .notApplied {
-                return Response(.locked, error: "conflict", error.message + ": wait with waitMs")
+            if isRefusal(error) {
+                throw TenonError(.conflict, .notApplied, error.message + ": wait with waitMs")
             }
             throw error.kind == .conditionFailed ? Self.lost : error
         }
     }
 
+    /// Whether `error` says that another process holds the lock.
+    package func isRefusal(_ error: TenonError) -> Bool {
+        guard case .acquire = step else { return false }
+        return error.kind == .conflict && error.outcome == .notApplied
+    }
+
     private func acquire(on keys: Keyspace, _ context: CallContext, wait: TimeSpan)
-        async throws(TenonError) -> Response
+        async throws(TenonError) -> JSON
     {
         // All readers of the key see the holder, so the holder must not reveal the session.
         let seed = context.session.map { Bytes($0.client.description) } ?? .random(count: 16)
         let holder = seed.sha256[0..<16].hexadecimalText
-        let start = Instant(nanoseconds: NIODeadline.now().uptimeNanoseconds)
+        let start = TenonClient.now
         let (lock, takenAt) = try await keys.with(context).acquire(
             key, as: Bytes(holder), lease: lease, until: start + wait, timeout: timeout)
         do throws(TenonError) {
@@ -98,11 +109,11 @@ struct LockCall {
             guard error.kind != .conditionFailed else { throw error }
             throw TenonError(error.kind, .unknown, error.message)
         }
-        return Response(json: [
+        return [
             "ok": true, "holder": .string(holder), "token": .string("\(lock.token.rawValue)"),
             "leaseMs": .integer(lease.wholeMilliseconds),
             "waitedMs": .integer(takenAt.since(start).wholeMilliseconds),
-        ])
+        ]
     }
 
     private func renew(for holder: Bytes, on keys: Keyspace) async throws(TenonError) {
