@@ -39,6 +39,14 @@ extension Target.Dependency {
     }
     static var swiftProtobuf: Self { .product(name: "SwiftProtobuf", package: "swift-protobuf") }
     static var nioHTTP2: Self { .product(name: "NIOHTTP2", package: "swift-nio-http2") }
+
+    /// The libraries of the client's traits. Each trait has the name of its library.
+    static var ofTraits: [Self] {
+        [
+            ("Tracing", "swift-distributed-tracing"), ("Configuration", "swift-configuration"),
+            ("ServiceLifecycle", "swift-service-lifecycle"),
+        ].map { .product(name: $0, package: $1, condition: .when(traits: [$0])) }
+    }
 }
 
 /// Deterministic logic, with only the toolchain and liblz4.
@@ -102,7 +110,7 @@ let client: [Target] = [
         dependencies: [
             "TenonSecurity", "TenonText", "TenonCore", "TenonDispatch", "TenonWire", .coreMetrics,
             .logging, .nioCore, .nioPosix,
-        ]),
+        ] + Target.Dependency.ofTraits),
 ]
 
 /// The sockets, threads and files of a node.
@@ -113,7 +121,11 @@ let server: [Target] = [
     .target(
         name: "TenonAudit",
         dependencies: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"]),
-    .target(name: "TenonRequests", dependencies: ["TenonClient", "TenonText", "TenonCore"]),
+    .target(
+        name: "TenonRequests",
+        dependencies: [
+            "TenonClient", "TenonSecurity", "TenonText", "TenonDispatch", "TenonWire", "TenonCore",
+        ]),
     .target(
         name: "TenonOperations",
         dependencies: [
@@ -233,6 +245,12 @@ let testing: [Target] = [
             "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonDispatch", "TenonWire",
             "TenonKV", "TenonNode", "TenonChecker", "TenonDirectory",
         ]),
+    .target(
+        name: "TenonMemory",
+        dependencies: [
+            "TenonClient", "TenonSimulator", "TenonNode", "TenonLog", "TenonDispatch", "TenonWire",
+            "TenonText", "TenonCore", .nioCore,
+        ]),
     .target(name: "TenonHistory", dependencies: ["TenonText", "TenonChecker", "TenonCore"]),
     .target(
         name: "TenonLocalCluster",
@@ -320,8 +338,16 @@ let tests: [Target] = [
     .testTarget(
         name: "TenonClientTests",
         dependencies: [
-            "TenonClient", "TenonCore", "TenonDispatch", "TenonWire", .coreMetrics, .logging,
-            .nioCore, .nioPosix,
+            "TenonClient", "TenonCore", "TenonDispatch", "TenonText", "TenonWire", .coreMetrics,
+            .logging, .nioCore, .nioPosix,
+            .product(
+                name: "InMemoryTracing", package: "swift-distributed-tracing",
+                condition: .when(traits: ["Tracing"])),
+        ] + Target.Dependency.ofTraits),
+    .testTarget(
+        name: "TenonMemoryTests",
+        dependencies: [
+            "TenonMemory", "TenonClient", "TenonSimulator", "TenonWire", "TenonCore", .nioCore,
         ]),
     .testTarget(
         name: "TenonOperationsTests",
@@ -339,8 +365,8 @@ let tests: [Target] = [
     .testTarget(
         name: "TenonHTTPTests",
         dependencies: [
-            "TenonHTTP", "TenonOperations", "TenonClient", "TenonWire", "TenonCore", .nioCore,
-            .nioPosix, .nioHTTP1,
+            "TenonHTTP", "TenonOperations", "TenonRequests", "TenonClient", "TenonWire",
+            "TenonCore", .nioCore, .nioPosix, .nioHTTP1,
         ]),
     .testTarget(
         name: "TenonDrillsTests",
@@ -367,7 +393,7 @@ let tests: [Target] = [
         dependencies: [
             "TenonFolders", "TenonAuthority", "TenonSecurity", "TenonText", "TenonWire",
             "TenonDrills", "TenonLocalCluster", "TenonClient", "TenonDispatch", "TenonChecker",
-            "TenonCore",
+            "TenonMemory", "TenonCore",
         ]),
 ]
 
@@ -384,11 +410,16 @@ let package = Package(
     products: [
         .library(name: "TenonClient", targets: ["TenonClient"]),
         .library(name: "TenonDrills", targets: ["TenonDrills"]),
+        .library(name: "TenonMemory", targets: ["TenonMemory"]),
         .executable(name: "tenon", targets: ["tenon"]),
         .executable(name: "tenon-gateway", targets: ["tenon-gateway"]),
         .executable(name: "tenon-sim", targets: ["tenon-sim"]),
     ],
     traits: [
+        .trait(name: "Tracing", description: "Give each request of the client a span."),
+        .trait(name: "ServiceLifecycle", description: "Make the client a Service."),
+        .trait(
+            name: "Configuration", description: "Read the client's settings from a ConfigReader."),
         .trait(
             name: "InvariantChecks",
             description:
@@ -409,6 +440,8 @@ let package = Package(
         .package(
             url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
+        // Only the trait Tracing compiles this one.
+        .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
         // Only tenon-gateway compiles these two.
         .package(url: "https://github.com/apple/swift-nio-http2", from: "1.46.0"),
         .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0", traits: []),

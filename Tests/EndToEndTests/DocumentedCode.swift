@@ -2,6 +2,7 @@
 // Generated from the documents by `TENON_WRITE=1 swift test --filter GeneratedFileTests`.
 import Foundation
 import TenonDrills
+import TenonMemory
 import Testing
 
 // README.md
@@ -303,8 +304,55 @@ func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
+// Sources/Client/TenonClient/TenonClient.docc/TestingLocally.md
+enum Program28 {
+    func `a transfer moves money`() async throws {
+        try await withMemoryTenon(keyspaces: ["bank"], splitAt: ["m"]) { tenon in
+            let bank = tenon.keyspace("bank")
+            try await bank.transaction(then: [.add(-10, to: "alice"), .add(10, to: "zoe")])
+            #expect(try await bank.get("zoe")?.text == "10")
+        }
+    }
+}
+
+// Sources/Client/TenonClient/TenonClient.docc/TestingLocally.md
+enum Program29 {
+    func `a payment runs once`(seed: Int) async throws {
+        let faults: Set<MemoryFault> = [.loseAnswers, .loseLeader]
+        try await withMemoryTenon(seed: UInt64(seed), faults: faults) { tenon, cluster in
+            let bank = tenon.keyspace("default")
+            for payment in 1...5 {
+                while true {
+                    do {
+                        try await bank.transaction(
+                            if: [.key("paid/\(payment)", .absent)],
+                            then: [.put("paid/\(payment)", ""), .add(10, to: "shop")])
+                        break
+                    } catch let error as TenonError where error.outcome == .unknown {
+                        continue
+                    }
+                }
+            }
+            #expect(try await bank.get("shop")?.text == "50")
+            #expect(cluster.count(of: .loseAnswers) > 0)
+        }
+    }
+}
+
+// Sources/Client/TenonClient/TenonClient.docc/TestingLocally.md
+enum Program30 {
+    func `a session expires`() async throws {
+        try await withMemoryTenon { tenon, cluster in
+            let sessions = tenon.keyspace("default")
+            try await sessions.put("session/4711", "alice", expiresIn: .seconds(3_600))
+            try await cluster.advanceTime(by: .seconds(3_600))
+            #expect(try await sessions.get("session/4711") == nil)
+        }
+    }
+}
+
 // Sources/Client/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
-func example28(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     var configuration = TenonClient.Configuration()
     configuration.timeout = .seconds(2)
     try await withTenonClient(endpoints: ["127.0.0.1:7501"], configuration: configuration) { tenon in
@@ -314,7 +362,7 @@ func example28(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
-func example29(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example32(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     do {
         try await accounts.put("alice", "100")
     } catch let error as TenonError
@@ -326,7 +374,7 @@ func example29(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/UnknownOutcomes.md
-func example30(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example33(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     enum PaymentError: Error {
         /// Nobody knows yet whether the payment has happened. Try again later, with the same number.
         case noAnswer(payment: String, last: TenonError?)
@@ -357,7 +405,7 @@ func example30(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
-func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example34(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let changes = try await accounts.watch(prefix: "order/")
     try await accounts.put("order/1", "paid")
     for try await event in changes {
@@ -367,7 +415,7 @@ func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
-func example32(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example35(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Counts the changes of orders. Each change counts once, even if the program restarts.
     func countChanges(in orders: Keyspace) async throws {
         let position = try await orders.get("counter/position").map { try WatchPosition(bytes: $0.bytes) }
@@ -381,7 +429,7 @@ func example32(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
-func example33(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example36(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Keeps a copy of all rates, until the task is cancelled.
     func followRates(in keys: Keyspace, show: ([Bytes: Bytes]) -> Void) async throws {
         let (items, changes) = try await keys.mirror(prefix: "rate/")
@@ -403,7 +451,7 @@ func example33(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
-func example34(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example37(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for past in try await accounts.history(of: "alice") {
         print(past.version, past.bytes?.text ?? "deleted")
     }

@@ -4,7 +4,8 @@ import Foundation
 ///
 /// Each block becomes a function that has a client and a keyspace, as the text around the block says.
 /// A program with `@main` and a test become a type, whose functions nobody calls.
-/// Blocks with a package description are left out.
+/// Blocks with a package description are left out. So are blocks that need a trait, which
+/// `TraitTests.swift` repeats.
 struct DocumentedCode {
     /// The generated file.
     static let path = "Tests/EndToEndTests/DocumentedCode.swift"
@@ -13,23 +14,32 @@ struct DocumentedCode {
         var document: String
         var line: Int
         var lines: [String]
+
+        var needsTrait: Bool {
+            lines.contains { $0.contains(/^import (?:Tracing|ServiceLifecycle|Configuration)$/) }
+        }
     }
 
     let text: String
+    /// The lines of the blocks that need a trait, without their imports.
+    let traitLines: [String]
 
     init(in tree: SourceTree) {
         let documents =
             ["README.md"] + tree.files(under: "Docs", suffix: ".md")
             + tree.files(under: "Sources/Client/TenonClient/TenonClient.docc", suffix: ".md")
-        let blocks = documents.flatMap { document in
+        let all = documents.flatMap { document in
             Self.blocks(in: tree.text(of: document) ?? "", of: document)
         }
+        let blocks = all.filter { !$0.needsTrait }
+        traitLines = all.filter(\.needsTrait).flatMap(\.lines).filter { !$0.hasPrefix("import ") }
         text =
             """
             // swift-format-ignore-file
             // Generated from the documents by `TENON_WRITE=1 swift test --filter GeneratedFileTests`.
             import Foundation
             import TenonDrills
+            import TenonMemory
             import Testing
 
             """ + blocks.enumerated().map(Self.declaration).joined()

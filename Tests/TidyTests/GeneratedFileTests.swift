@@ -16,4 +16,11 @@ struct GeneratedFileTests {
             tree.text(of: DocumentedCode.path) == code.text,
             "write it again: TENON_WRITE=1 swift test --filter GeneratedFileTests")
     }
+
+    @Test func `the tests of the traits repeat the documents' code that needs a trait`() throws {
+        let tests = try #require(
+            SourceTree.current.text(of: "Tests/TenonClientTests/TraitTests.swift"))
+        let code = DocumentedCode(in: .current).traitLines.joined().filter { !$0.isWhitespace }
+        #expect(!code.isEmpty && tests.filter { !$0.isWhitespace }.contains(code))
+    }
 }

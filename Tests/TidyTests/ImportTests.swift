@@ -23,6 +23,7 @@ struct ImportTests {
         let server: Set = ["TenonRaft", "TenonCompression", "TenonDirectory", "TenonHTTP"]
         #expect(server.isSubset(of: package.modules(for: "tenon")))
         #expect(server.isDisjoint(with: package.modules(for: "TenonDrills")))
+        #expect(package.modules(for: "TenonMemory").isDisjoint(with: ["TenonServer", "TenonHTTP"]))
         #expect(server.isDisjoint(with: package.modules(for: "tenon-gateway")))
     }
 

@@ -3,9 +3,9 @@
 # The parts run one after another, because many of them judge real time.
 
 # shellcheck disable=SC2034 # deploy/test reads it.
-readonly long_parts=(thread address fuzz s3 vault kubernetes patroni clients packages platforms
-    benchmarks cost hosts network drills verdicts responsiveness aging growth large soak layouts
-    sweep)
+readonly long_parts=(thread address fuzz s3 vault kubernetes patroni clients traits packages
+    platforms benchmarks cost hosts network drills verdicts responsiveness aging growth large soak
+    layouts sweep)
 
 # Runs the command $@ with the release program as its last argument.
 with_release() {
@@ -29,6 +29,15 @@ long_patroni() { step "run Patroni on the gateway" Tests/Etcd/run postgres; }
 long_clients() {
     step "use HTTP from other languages" Tests/HTTP/run clients
     step "use clients from the OpenAPI document" Tests/HTTP/run generated
+}
+
+# A trait changes the flags of all modules, so these tests have their own build of the client.
+long_traits() {
+    TENON_TESTS=$(with_support TenonClientTests TraitTests.swift) \
+        step "build the client with its traits" tuned_swift build --scratch-path .build-traits \
+        --traits Tracing,ServiceLifecycle,Configuration "${cheapest[@]:?}" \
+        --explicit-target-dependency-import-check error --product tenonPackageTests
+    step "test the traits of the client" run_tests .build-traits --filter TraitTests
 }
 
 long_packages() {

@@ -2,7 +2,7 @@
 # The default plan of deploy/test. It adds tests to the unoptimised build of deploy/try.
 # An unoptimised engine is many times slower, so the plan omits the tests that compute for long.
 
-readonly quick_modules=(Core Raft Log Store Placement Wire KV Directory Text Client)
+readonly quick_modules=(Core Raft Log Store Placement Wire KV Directory Text Client Memory)
 # The test files that compute for long without optimisation. A test's identifier names its file.
 slow_tests='Raft.*/(RandomSchedule|SurvivalBruteForce|WitnessSurvival|WrongMessage)'
 slow_tests+='|Log.*/(Log(Crash|Encryption|Model|Pieces)|SegmentAudit|TornSegmentStart)'

@@ -1,4 +1,3 @@
-import Foundation
 import Support
 
 /// Shows a list page by page, like a web server that gets a request for each page.
@@ -8,21 +7,20 @@ struct Paging {
         try await withTenonClient(endpoints: endpoints) { tenon in
             let orders = tenon.keyspace("default")
             try await orders.putMany((1...7).map { (key: "order/\($0)", value: "book \($0)") })
-            var token: String?
+            var cursor: String?
             repeat {
-                token = try await showPage(after: token, in: orders)
-            } while token != nil
+                cursor = try await showPage(after: cursor, in: orders)
+            } while cursor != nil
         }
     }
 
     /// Prints one page.
     ///
-    /// - Returns: the token of the next page as text, which a browser can send back.
-    static func showPage(after token: String?, in orders: Keyspace) async throws -> String? {
-        let start = try token.flatMap { Data(base64Encoded: $0) }
-            .map { try ScanToken(bytes: Bytes(Array($0))) }
-        let page = try await orders.scanPage(ScanRange(prefix: "order/"), limit: 3, page: start)
+    /// - Returns: the cursor of the next page as text, which a browser can send back.
+    static func showPage(after cursor: String?, in orders: Keyspace) async throws -> String? {
+        let page = try await orders.page(
+            ScanRange(prefix: "order/"), limit: 3, after: cursor.flatMap(PageCursor.init))
         print(page.items.map { $0.value.text ?? "" }.joined(separator: ", "))
-        return page.next.map { Data($0.bytes.array).base64EncodedString() }
+        return page.next?.description
     }
 }

@@ -1,0 +1,1 @@
+../../../Examples/Ledger/Tests/LedgerTests/LedgerTests.swift

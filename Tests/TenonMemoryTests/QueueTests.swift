@@ -1,0 +1,100 @@
+import TenonCore
+import TenonMemory
+import Testing
+
+@Suite struct QueueTests {
+    struct Broken: Error {}
+
+    let queue = TenonQueue<Int>("jobs", attemptsMax: 2, retryPause: .zero)
+
+    func fill(_ keys: Keyspace, with numbers: Range<Int>) async throws {
+        try await keys.transaction { tx in
+            for number in numbers { try tx.enqueue(number, in: queue) }
+        }
+    }
+
+    /// Consumes in the background, and returns the first `count` reports of the handlers.
+    func reports<Report: Sendable>(
+        _ count: Int, of keys: Keyspace, consumers: Int = 1, lease: Duration = .seconds(600),
+        _ handler: @escaping @Sendable (TenonQueue<Int>.Job, (Report) -> Void) async throws -> Void
+    ) async -> [Report] {
+        let (stream, sink) = AsyncStream.makeStream(of: Report.self)
+        return await withTaskGroup { group in
+            for _ in 0..<consumers {
+                group.addTask {
+                    try? await keys.consume(queue, workers: consumers, lease: lease) { job in
+                        try await handler(job) { sink.yield($0) }
+                    }
+                    sink.finish()
+                }
+            }
+            defer { group.cancelAll() }
+            return await stream.prefix(count).reduce(into: []) { $0.append($1) }
+        }
+    }
+
+    @Test func `a single worker gets the messages in order, also later ones`() async throws {
+        try await withKeys { keys in
+            try await fill(keys, with: 0..<70)
+            let seen: [Int] = await reports(73, of: keys) { job, report in
+                if job.message == 69 { try await fill(keys, with: 70..<73) }
+                report(job.message)
+            }
+            #expect(seen == Array(0..<73))
+        }
+    }
+
+    @Test func `rival consumers finish each job once`() async throws {
+        try await withKeys { keys in
+            try await fill(keys, with: 0..<60)
+            let seen: [Int] = await reports(60, of: keys, consumers: 3) { job, report in
+                try await keys.transaction { tx in
+                    try await tx.finish(job)
+                    tx.adjust("sum", by: Int64(job.message))
+                }
+                report(job.message)
+            }
+            #expect(seen.sorted() == Array(0..<60))
+            #expect(try await keys.page(ScanRange(), limit: 9).items.map(\.value.text) == ["1770"])
+        }
+    }
+
+    @Test func `a failing job is kept with its reason, and can be tried again`() async throws {
+        try await withKeys { keys in
+            try await fill(keys, with: 7..<8)
+            let failing = Task { try await keys.consume(queue) { _ in throw Broken() } }
+            _ = try await keys.watch(queue.failed, after: WatchPosition(after: .zero)).first { _ in
+                true
+            }
+            failing.cancel()
+            #expect(await failure { try await failing.value }?.kind == .cancelled)
+            let failed = try await keys.failedJobs(of: queue)
+            #expect(failed.map(\.json) == ["7"] && failed.map(\.reason) == ["Broken()"])
+            for _ in 0..<2 { try await keys.retry(failed[0], in: queue) }
+            #expect(try await keys.page(ScanRange(), limit: 9).items.count == 1)
+            #expect(await reports(1, of: keys) { $1([$0.message, $0.attempt]) } == [[7, 1]])
+        }
+    }
+
+    @Test func `a job goes to another worker when its lease ends`() async throws {
+        try await withMemoryTenon { tenon, cluster in
+            let keys = tenon.keyspace("default")
+            try await fill(keys, with: 7..<8)
+            typealias Job = TenonQueue<Int>.Job
+            let abandoned: [Job] = await reports(1, of: keys) { job, report in
+                report(job)
+                for await _ in AsyncStream<Int>({ _ in }) {}
+                throw CancellationError()
+            }
+            try await cluster.advanceTime(by: .seconds(601))
+            let jobs: [Job] = await reports(1, of: keys) { job, report in
+                let stale = await failure {
+                    try await keys.transaction { try await $0.finish(abandoned[0]) }
+                }
+                #expect(stale?.kind == .lockLost)
+                report(job)
+            }
+            #expect(jobs.map(\.attempt) == [2] && jobs.map(\.id) == abandoned.map(\.id))
+        }
+    }
+}
