@@ -49,7 +49,9 @@ extension Raft {
     mutating func pauseSpareFollowers() -> Bool {
         let last = log.lastIndex
         guard leadership.entryThrift.isDense, allowsThrift, clock < lateCommit,
-            leadership.progress.contains(where: { $0.canWait && $0.next <= last })
+            leadership.progress.indices.contains(where: {
+                leadership.progress[$0].next <= last && leadership.progress[$0].canWait
+            })
         else { return false }
         let latest = hasLongPauses ? leadership.tickDeadline : clock + configuration.spareDelay
         return leadership.entryThrift.pause(now: clock, until: latest)
