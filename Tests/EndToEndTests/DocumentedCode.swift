@@ -58,15 +58,46 @@ enum Program2 {
     func amount(_ balance: StoredValue?) -> Int { Int(balance?.text ?? "") ?? 0 }
 }
 
-// Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
+// Sources/Client/TenonClient/TenonClient.docc/AppendsAndQueues.md
 func example3(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    try await accounts.transaction { tx in
+        tx.adjust("shop/balance", by: 10)
+        tx.append(to: "shop/entry/", "10 from alice")
+    }
+    for try await entry in accounts.scan(prefix: "shop/entry/") { print(entry.value.text ?? "") }
+}
+
+// Sources/Client/TenonClient/TenonClient.docc/AppendsAndQueues.md
+func example4(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    let outbox = TenonQueue<String>("outbox")
+    try await accounts.transaction { tx in try tx.enqueue("order 7 is paid", in: outbox) }
+
+    /// Sends all messages, until the task is cancelled.
+    func deliver(from bank: Keyspace) async throws {
+        try await bank.consume(outbox, workers: 8, lease: .seconds(30)) { job in
+            print("sending", job.id, job.message)
+        }
+    }
+}
+
+// Sources/Client/TenonClient/TenonClient.docc/AppendsAndQueues.md
+func example5(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    let outbox = TenonQueue<String>("outbox")
+    for job in try await accounts.failedJobs(of: outbox) {
+        print(job.json, "has failed:", job.reason)
+        try await accounts.retry(job, in: outbox)
+    }
+}
+
+// Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
+func example6(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     if let balance = try await accounts.get("alice"), let amount = Int(balance.text ?? "") {
         try await accounts.put("alice", "\(amount - 10)", if: .version(balance.version))
     }
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
-func example4(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example7(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Returns false if the account has too little money.
     func withdraw(_ amount: Int, from key: String, in accounts: Keyspace) async throws -> Bool {
         while true {
@@ -84,7 +115,7 @@ func example4(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
-func example5(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example8(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let balances = try await accounts.getMany(["alice", "bob"])
     if let alice = balances[0], let bob = balances[1],
         let fromAlice = Int(alice.text ?? ""), let toBob = Int(bob.text ?? "")
@@ -97,21 +128,21 @@ func example5(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
-func example6(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example9(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let transfer = try await accounts.transaction(
         then: [.add(-10, to: "alice", within: 0 ... .max), .add(10, to: "bob")])
     print(transfer.succeeded ? "transferred" : "too little money")
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
-func example7(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example10(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let salary = try await accounts.transaction(
         then: [.adjust("employer", by: -3_000, within: 0 ... .max), .adjust("alice", by: 3_000)])
     print(salary.succeeded ? "paid" : "too little money")
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
-func example8(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example11(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let fee = try await accounts.transaction { tx in
         let plan = try await tx.get("alice/plan")?.text
         let fee: Int64 = plan == "premium" ? 0 : 2
@@ -124,7 +155,7 @@ func example8(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
-func example9(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example12(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Card: Codable {
         var limit: Int
     }
@@ -139,12 +170,12 @@ func example9(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ExpiryAndLocks.md
-func example10(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example13(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await accounts.put("session/4711", "alice", expiresIn: .seconds(30))
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ExpiryAndLocks.md
-func example11(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let calls = try await accounts.add(1, to: "calls/alice", lifetime: .keep(orSet: .seconds(60)))
     if calls > 100, let wait = try await accounts.getWithLifetime("calls/alice")?.expiresIn {
         print("try again in \(wait)")
@@ -152,7 +183,7 @@ func example11(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ExpiryAndLocks.md
-func example12(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example15(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await accounts.withLock("lock/interest") { lock in
         let result = try await accounts.transaction(if: [lock.condition], then: [.add(1, to: "alice")])
         print(result.succeeded ? "paid the interest" : "another process has taken over")
@@ -160,7 +191,7 @@ func example12(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
-enum Program13 {
+enum Program16 {
     struct Bank {
         static func main() async throws {
             try await withTenonClient(endpoints: ["127.0.0.1:7501"]) { tenon in
@@ -175,7 +206,7 @@ enum Program13 {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
-func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let amount = 100
     try await accounts.put("alice", String(amount))
     let balance = Int(try await accounts.get("alice")?.text ?? "") ?? 0
@@ -183,7 +214,7 @@ func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
-func example15(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Account: Codable {
         var owner: String
         var balance: Int
@@ -195,7 +226,7 @@ func example15(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
-func example16(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example19(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Account: Codable {
         var owner: String
         var balance: Int
@@ -209,7 +240,7 @@ func example16(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
-func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example20(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct AccountNumber: BytesConvertible {
         var number: Int
         var tenonBytes: Bytes { Bytes("account/\(number)") }
@@ -218,8 +249,33 @@ func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await accounts.put(AccountNumber(number: 8), "50")
 }
 
+// Sources/Client/TenonClient/TenonClient.docc/KeysAndTables.md
+func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    try await accounts.put(TupleKey("card", "alice", 17), "active")
+    for try await item in accounts.scan(prefix: TupleKey("card", "alice")) {
+        print(try TupleKey(bytes: item.key))  // ["card","alice",17]
+    }
+}
+
+// Sources/Client/TenonClient/TenonClient.docc/KeysAndTables.md
+func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    struct Account: Codable {
+        var id: Int
+        var customer: String
+        var iban: String?
+    }
+
+    let table = TenonTable("account", id: \Account.id).unique("iban", \.iban).index("customer", \.customer)
+    try await accounts.transaction { tx in
+        try await tx.insert(Account(id: 7, customer: "alice", iban: "DE01"), into: table)
+    }
+    let owned = try await accounts.transaction { try await $0.find(in: table, where: \.customer, is: "alice") }
+    let page = try await accounts.page(table.records, limit: 20).values(as: Account.self)
+    print(owned.count, page.count, try await accounts.get(7, from: table)?.customer ?? "")
+}
+
 // Sources/Client/TenonClient/TenonClient.docc/ManyCalls.md
-func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example23(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await withThrowingDiscardingTaskGroup { group in
         for number in 0..<256 {
             group.addTask(executorPreference: tenon.taskExecutor) {
@@ -229,64 +285,105 @@ func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
+// Sources/Client/TenonClient/TenonClient.docc/PaymentService.md
+func example24(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    struct Transfer: Codable {
+        var id, payer, payee: String
+        var cents: Int64
+    }
+
+    /// Returns false if the payer has too little money. After an error, call again.
+    func book(_ transfer: Transfer, in bank: Keyspace) async throws -> Bool {
+        let payer = TupleKey("balance", transfer.payer)
+        do {
+            try await bank.transaction(once: TupleKey("transfer", transfer.id), request: transfer) { tx in
+                tx.adjust(payer, by: -transfer.cents, within: 0 ... .max)
+                tx.adjust(TupleKey("balance", transfer.payee), by: transfer.cents)
+                try tx.append(to: TupleKey("entry", transfer.payer), json: transfer)
+                try tx.append(to: TupleKey("entry", transfer.payee), json: transfer)
+                try tx.enqueue(transfer, in: TenonQueue("outbox"))
+            }
+            return true
+        } catch let error as TenonError where error.failedKey == payer.tenonBytes {
+            return false
+        }
+    }
+}
+
+// Sources/Client/TenonClient/TenonClient.docc/PaymentService.md
+func example25(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    let entries = ScanRange(prefix: TupleKey("entry", "alice"), isReversed: true)
+    let page = try await accounts.page(entries, limit: 20)
+    print(page.items.count, page.next?.description ?? "no older entries")
+}
+
+// Sources/Client/TenonClient/TenonClient.docc/PaymentService.md
+func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    let sum = try await accounts.snapshot(of: [TupleKey("balance")]) { snapshot in
+        try await snapshot.scan(prefix: TupleKey("balance")).reduce(0) { try $0 + $1.value.decoded(as: Int.self) }
+    }
+    print("all balances add up to \(sum)")
+}
+
 // Sources/Client/TenonClient/TenonClient.docc/ReadConsistency.md
-func example19(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let newest = try await accounts.get("alice")
     print(newest?.text ?? "")
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ReadConsistency.md
-func example20(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example28(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let recent = try await accounts.get("alice", staleness: .within(.seconds(2)))
     print(recent?.text ?? "")
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ReadConsistency.md
-func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example29(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let answer = try await accounts.read("alice", staleness: .any)
     let age = answer.age.duration.map { "at most \($0) old" } ?? "of unknown age"
     print(answer.value?.text ?? "", "is", age)
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ReadConsistency.md
-func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
-    let names = ["alice", "bob"]
-    let newest = try await accounts.readMany(names).map(\.version).max()
-    let balances = try await accounts.getMany(names, at: newest)
+func example30(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    let balances = try await accounts.transaction { try await $0.getMany(["alice", "bob"]) }
     print(balances.map { $0?.text ?? "" })
 }
 
+// Sources/Client/TenonClient/TenonClient.docc/ReadConsistency.md
+func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    try await accounts.snapshot(of: ["account/", "fees"]) { snapshot in
+        for item in try await snapshot.scan(prefix: "account/") { print(item.key, item.value.bytes) }
+        print(try await snapshot.get("fees")?.text ?? "0")
+    }
+}
+
 // Sources/Client/TenonClient/TenonClient.docc/ScanningPages.md
-func example23(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example32(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for try await item in accounts.scan(prefix: "account/") {
         print(item.key.text ?? "", item.value.text ?? "")
     }
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ScanningPages.md
-func example24(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example33(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for try await item in accounts.scan(from: "account/100", to: "account/200", isReversed: true) {
         print(item.key.text ?? "")
     }
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ScanningPages.md
-func example25(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example34(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let range = ScanRange(prefix: "account/")
-    var page = try await accounts.scanPage(range, limit: 20)
-    print(page.items.count)
-    if let token = page.next {
-        let text = Data(token.bytes.array).base64EncodedString()  // Send this text to the browser.
-        if let sent = Data(base64Encoded: text) {
-            page = try await accounts.scanPage(
-                range, limit: 20, page: ScanToken(bytes: Bytes(Array(sent))))
-            print(page.items.count)
-        }
+    var page = try await accounts.page(range, limit: 20)
+    if let text = page.next?.description {  // Send this text to the browser.
+        page = try await accounts.page(range, limit: 20, after: PageCursor(text))
     }
+    print(page.items.count)
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ScanningPages.md
-func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example35(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let range = ScanRange(prefix: "account/")
     let version = try await accounts.holdNewestVersion(of: range)
     var count = 0
@@ -295,7 +392,7 @@ func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/TenonClient.md
-func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example36(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await withTenonClient(endpoints: ["127.0.0.1:7501"]) { tenon in
         let accounts = tenon.keyspace("default")
         let version = try await accounts.put("alice", "100")
@@ -305,7 +402,7 @@ func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/TestingLocally.md
-enum Program28 {
+enum Program37 {
     func `a transfer moves money`() async throws {
         try await withMemoryTenon(keyspaces: ["bank"], splitAt: ["m"]) { tenon in
             let bank = tenon.keyspace("bank")
@@ -316,7 +413,7 @@ enum Program28 {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/TestingLocally.md
-enum Program29 {
+enum Program38 {
     func `a payment runs once`(seed: Int) async throws {
         let faults: Set<MemoryFault> = [.loseAnswers, .loseLeader]
         try await withMemoryTenon(seed: UInt64(seed), faults: faults) { tenon, cluster in
@@ -340,7 +437,7 @@ enum Program29 {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/TestingLocally.md
-enum Program30 {
+enum Program39 {
     func `a session expires`() async throws {
         try await withMemoryTenon { tenon, cluster in
             let sessions = tenon.keyspace("default")
@@ -352,7 +449,7 @@ enum Program30 {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
-func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example40(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     var configuration = TenonClient.Configuration()
     configuration.timeout = .seconds(2)
     try await withTenonClient(endpoints: ["127.0.0.1:7501"], configuration: configuration) { tenon in
@@ -362,7 +459,7 @@ func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
-func example32(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example41(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     do {
         try await accounts.put("alice", "100")
     } catch let error as TenonError
@@ -374,38 +471,17 @@ func example32(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/UnknownOutcomes.md
-func example33(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
-    enum PaymentError: Error {
-        /// Nobody knows yet whether the payment has happened. Try again later, with the same number.
-        case noAnswer(payment: String, last: TenonError?)
-    }
-
+func example42(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Withdraws an amount once, even if the caller repeats the call with the same payment number.
-    func pay(_ amount: Int, payment: String, in accounts: Keyspace) async throws -> Bool {
-        let done = "alice/payment/\(payment)"
-        var last: TenonError?
-        for _ in 1...10 {
-            do {
-                let found = try await accounts.getMany([done, "alice/balance"])
-                guard found[0] == nil else { return true }  // An earlier attempt has succeeded.
-                guard let balance = found[1], let old = Int(balance.text ?? ""), old >= amount else {
-                    return false
-                }
-                let result = try await accounts.transaction(
-                    if: [.key(done, .absent), .key("alice/balance", .version(balance.version))],
-                    then: [.put(done, "\(amount)"), .put("alice/balance", "\(old - amount)")])
-                if result.succeeded { return true }
-            } catch let error as TenonError {
-                last = error  // An earlier attempt may have succeeded: look for its key again.
-                try await Task.sleep(for: error.retryAfter ?? .zero)
-            }
+    func pay(_ amount: Int64, payment: String, in accounts: Keyspace) async throws {
+        try await accounts.transaction(once: "alice/payment/\(payment)", request: amount) { tx in
+            tx.add(-amount, to: "alice/balance", within: 0 ... .max)
         }
-        throw PaymentError.noAnswer(payment: payment, last: last)
     }
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
-func example34(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example43(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let changes = try await accounts.watch(prefix: "order/")
     try await accounts.put("order/1", "paid")
     for try await event in changes {
@@ -415,11 +491,12 @@ func example34(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
-func example35(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example44(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Counts the changes of orders. Each change counts once, even if the program restarts.
     func countChanges(in orders: Keyspace) async throws {
         let position = try await orders.get("counter/position").map { try WatchPosition(bytes: $0.bytes) }
-        for try await event in try await orders.watch(prefix: "order/", after: position) {
+        let changes = try await orders.watch(prefix: "order/", after: position)
+        for try await event in changes.withProgress(every: .seconds(10)) {
             try await orders.transaction(then: [
                 .add(Int64(event.changes.count), to: "counter/changes"),
                 .put("counter/position", event.position.bytes),
@@ -429,7 +506,7 @@ func example35(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
-func example36(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example45(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Keeps a copy of all rates, until the task is cancelled.
     func followRates(in keys: Keyspace, show: ([Bytes: Bytes]) -> Void) async throws {
         let (items, changes) = try await keys.mirror(prefix: "rate/")
@@ -451,7 +528,7 @@ func example36(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
-func example37(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example46(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for past in try await accounts.history(of: "alice") {
         print(past.version, past.bytes?.text ?? "deleted")
     }

@@ -37,7 +37,7 @@ struct LedgerDrillTests {
                 let consumers = (0..<2).map { _ in Task { try await countReports(of: ledger) } }
                 defer { for consumer in consumers { consumer.cancel() } }
                 let isOver = Locked(false)
-                async let payments = Array(ids.indices).map(width: ids.count) { payer in
+                async let payments: [Void] = Array(ids.indices).map(width: ids.count) { payer in
                     try await pay(as: payer, in: ledger) { isOver.withLock { $0 } }
                 }
                 try await disturb(cluster, ledger)

@@ -80,7 +80,7 @@ import Testing
         let key = try #require(IdempotencyKey("01900000-03e9-7abc-8000-000000000001"))
         let moment = ClusterMoment(time: time, isAgreed: false)
         let answer = try await key.run(.get(key: "a"), of: "a", at: moment) { _ in
-            Response(json: [:])
+            Response.malformed("the write has run")
         }
         #expect(answer.status == .serviceUnavailable)
     }

@@ -61,14 +61,16 @@ func withKeys(_ body: (Keyspace) async throws -> Void) async throws {
             }
             #expect([cancelled?.kind, late?.kind] == [.cancelled, .unavailable])
             #expect([cancelled?.outcome, late?.outcome] == [.notApplied, .notApplied])
-            #expect(try await keys.get("a") == nil)
+            let value = try await keys.get("a")
+            #expect(value == nil)
         }
     }
 
     @Test func `a closure returns the version of its writes`() async throws {
         try await withKeys { keys in
             let written = try await keys.versionedTransaction { $0.put("a", "1") }.version
-            #expect(try await keys.get("a")?.version == written && written != nil)
+            #expect(try await keys.get("a")?.version == written)
+            #expect(written != nil)
             #expect(try await keys.versionedTransaction { try await $0.get("a") }.version == nil)
         }
     }
@@ -157,9 +159,10 @@ func withKeys(_ body: (Keyspace) async throws -> Void) async throws {
 
     @Test func `no keys and an empty range have an empty result`() async throws {
         try await withKeys { keys in
-            #expect(try await keys.getMany([]).isEmpty)
-            #expect(try await keys.scan(from: "a", to: "a").reduce(0) { sum, _ in sum + 1 } == 0)
-            #expect(try await keys.transaction { try await $0.scan(from: "a", to: "a") }.isEmpty)
+            let values = try await keys.getMany([])
+            let count = try await keys.scan(from: "a", to: "a").reduce(0) { sum, _ in sum + 1 }
+            let items = try await keys.transaction { try await $0.scan(from: "a", to: "a") }
+            #expect(values.isEmpty && count == 0 && items.isEmpty)
         }
     }
 

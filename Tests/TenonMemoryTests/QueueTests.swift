@@ -83,7 +83,7 @@ import Testing
             typealias Job = TenonQueue<Int>.Job
             let abandoned: [Job] = await reports(1, of: keys) { job, report in
                 report(job)
-                for await _ in AsyncStream<Int>({ _ in }) {}
+                for await _ in AsyncStream(Int.self, { _ in }) {}
                 throw CancellationError()
             }
             try await cluster.advanceTime(by: .seconds(601))

@@ -116,7 +116,8 @@ import Testing
             let found = try await keys.snapshot(of: [indexed]) {
                 try await $0.find(in: indexed, where: \.number, is: "1").map(\.id)
             }
-            #expect(try await entryCount(in: keys) == 40 && found == [21 - changed])
+            #expect(try await entryCount(in: keys) == 40)
+            #expect(found == [21 - changed])
         }
     }
 }

@@ -50,12 +50,14 @@ import Testing
                     id: "\(number)", payer: "giro", payee: "savings", cents: 7)
                 for _ in 0..<20 where (try? await ledger.transfer(transfer)) == nil {}
             }
-            #expect(try await ledger.balances(of: "alice") == ["giro": 30, "savings": 70])
-            #expect(try await ledger.audit() == 0)
-            let first = try await ledger.statement(of: "savings", limit: 6)
-            let second = try await ledger.statement(of: "savings", limit: 6, after: first.next)
-            let names = (first.entries + second.entries).map(\.transfer)
-            #expect(names == (1...10).reversed().map { "\($0)" } && second.next == nil)
+            try await cluster.withoutFaults {
+                #expect(try await ledger.balances(of: "alice") == ["giro": 30, "savings": 70])
+                #expect(try await ledger.audit() == 0)
+                let first = try await ledger.statement(of: "savings", limit: 6)
+                let second = try await ledger.statement(of: "savings", limit: 6, after: first.next)
+                let names = (first.entries + second.entries).map(\.transfer)
+                #expect(names == (1...10).reversed().map { "\($0)" } && second.next == nil)
+            }
         }
     }
 

@@ -4,25 +4,44 @@ import TenonCore
 /// A write that a client has sent, as one action for each key. The values are left out, because
 /// versions suffice to find a lost write.
 struct TrackedWrite: Sendable {
+    private enum Step {
+        case action(HistoryOperation.Action?)
+        case append(AppendedKey)
+
+        init(_ operation: Operation) {
+            let key = operation.appendedKey.flatMap {
+                AppendedKey(template: $0.template.compacted())
+            }
+            self = key.map(Step.append) ?? .action(TrackedWrite.action(of: operation))
+        }
+
+        /// Returns nil if the step writes nothing, or if an append lacks the version for its key.
+        func action(at version: Timestamp?) -> HistoryOperation.Action? {
+            switch self {
+            case .action(let action): action
+            case .append(let key): version.map { .put(key: key.completed(at: $0), value: Bytes()) }
+            }
+        }
+    }
+
     let sentAt: Instant
     /// The actions of the write. For a transaction, the actions that run if its conditions hold.
-    /// Nil stands for an operation that writes nothing.
-    private let then: [HistoryOperation.Action?]
+    private let then: [Step]
     /// The actions of a transaction that run if its conditions do not hold.
-    private let otherwise: [HistoryOperation.Action?]
+    private let otherwise: [Step]
 
     init(_ operation: Operation, sentAt: Instant) {
         self.sentAt = sentAt
         if let transaction = operation.steps {
-            then = transaction.then.map(TrackedWrite.action)
-            otherwise = transaction.else.map(TrackedWrite.action)
+            then = transaction.then.map(Step.init)
+            otherwise = transaction.else.map(Step.init)
         } else {
-            then = [TrackedWrite.action(of: operation)]
+            then = [Step(operation)]
             otherwise = []
         }
     }
 
-    /// Returns the action of an operation; nil if the operation writes nothing.
+    /// Returns the action of an operation; nil if it writes no key that is known already.
     private static func action(of operation: Operation) -> HistoryOperation.Action? {
         switch operation {
         case .put(let key, _, _): .put(key: key.compacted(), value: Bytes())
@@ -33,8 +52,7 @@ struct TrackedWrite: Sendable {
         // The value may be gone at the end of the drill, like the value of a deleted key.
         case .putExpiring(let key, _, _): .delete(key: key.compacted())
         case .get, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
-            .contentDigest, .expire,
-            .step:
+            .contentDigest, .expire, .append, .step:
             nil
         }
     }
@@ -42,7 +60,7 @@ struct TrackedWrite: Sendable {
     /// The operations of a write whose outcome is unknown. For a transaction, these include both
     /// branches.
     var unknownOperations: [HistoryOperation] {
-        (then + otherwise).compactMap { $0 }.map {
+        (then + otherwise).compactMap { $0.action(at: nil) }.map {
             HistoryOperation(
                 worker: 0, sentAt: sentAt, answeredAt: nil, action: $0, result: .unknown)
         }
@@ -69,11 +87,11 @@ struct TrackedWrite: Sendable {
     /// Returns the steps as successful operations. Of several steps on the same key, only the last
     /// step counts.
     private func applied(
-        _ steps: [HistoryOperation.Action?], _ version: Timestamp, _ tablet: TabletID,
+        _ steps: [Step], _ version: Timestamp, _ tablet: TabletID,
         _ now: Instant
     ) -> [HistoryOperation] {
         var keys: Set<Bytes> = []
-        return steps.compactMap { $0 }.map { action in
+        return steps.compactMap { $0.action(at: version) }.map { action in
             HistoryOperation(
                 worker: 0, sentAt: sentAt, answeredAt: now, action: action, result: .ok,
                 version: version, at: .init(tablet: tablet, version: version))
