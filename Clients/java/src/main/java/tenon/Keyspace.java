@@ -1,0 +1,117 @@
+package tenon;
+
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import tenon.TenonException.Kind;
+
+/** The keys of one keyspace. Reads see the newest values, and each write runs at most once. */
+public final class Keyspace extends PagedReads {
+  Keyspace(Calls calls) { super(calls, List.of(Range.ALL)); }
+
+  /** Returns the same keyspace with another timeout for each call. */
+  public Keyspace withTimeout(Duration timeout) {
+    return new Keyspace(new Calls(calls.transport(), calls.keyspace(), timeout.toMillis(), null, null));
+  }
+
+  /** Sets a key to a text, and returns its version. */
+  public long put(String key, String value) { return put(Bytes.of(key), Bytes.of(value)); }
+
+  /** Sets a value, and returns its version. */
+  public long put(Bytes key, Bytes value) { return put(key, value, Condition.NONE, null); }
+
+  /** Sets a value if the condition holds. The cluster deletes the value after {@code lifetime}, unless this is null. */
+  public long put(Bytes key, Bytes value, Condition condition, Duration lifetime) {
+    Json request = Calls.write("put", key, lifetime).with("value64", value.base64()).with("if", condition.json);
+    return calls.run(request, true, key).number("version");
+  }
+
+  /** Deletes a key, and returns whether it had a value. */
+  public boolean delete(Bytes key) { return delete(key, Condition.NONE); }
+
+  /** Deletes a key if the condition holds, and returns whether it had a value. */
+  public boolean delete(Bytes key, Condition condition) {
+    return calls.run(Calls.write("delete", key, null).with("if", condition.json), true, key).is("found");
+  }
+
+  /** Adds to a decimal number, and returns the sum. A key without a value counts as 0. */
+  public long add(Bytes key, long amount) { return add(key, amount, Long.MIN_VALUE, Long.MAX_VALUE, null); }
+
+  /** Adds to a number, unless the sum would leave its bounds. The lifetime of the sum may be null. */
+  public long add(Bytes key, long amount, long min, long max, Duration lifetime) {
+    return calls.run(Calls.addition("add", key, amount, min, max, lifetime), true, key).number("value");
+  }
+
+  /** Deletes all keys of a range. Each tablet deletes its part at an instant of its own. */
+  public void deleteRange(Range keys) { calls.run(keys.json().with("op", "deleteRange"), true, null); }
+
+  /**
+   * Runs a function whose reads and writes take effect at one instant, and returns its result.
+   *
+   * <p>If another client changes a value that {@code work} has read, {@code work} runs again. So it must have no other
+   * effects. If it throws or outlasts the timeout, nothing is written. Its exception reaches the caller only if its
+   * reads were consistent.
+   */
+  public <T, E extends Exception> T transaction(Transaction.Work<T, E> work) throws E {
+    return Transaction.run(calls, work);
+  }
+
+  /**
+   * Runs a transaction, unless one was committed under the business key {@code key}.
+   *
+   * <p>The key stores a digest of the request and the result of {@code work}. So any process can repeat the call after
+   * any error, and gets the first result. Another request fails as KEY_REUSED. Requests and results consist of null,
+   * String, Boolean, Integer, Long, List and Map. An Integer comes back as a Long.
+   *
+   * @param lifetime the time after which the key is deleted; null for the keyspace's default, usually never
+   */
+  public <E extends Exception> Object once(Bytes key, Object request, Duration lifetime, Transaction.Work<?, E> work)
+      throws E {
+    String digest = sha256(Json.encoded(request)).base64();
+    return transaction(tx -> {
+      Bytes stored = tx.get(key).map(Item::value).orElse(null);
+      if (stored == null) {
+        Json fresh = new Json().with("request", digest);
+        fresh.fields().put("result", work.run(tx));
+        tx.put(key, stored = Json.encoded(fresh), lifetime);
+      }
+      Json receipt = Json.parse(stored.toString());
+      if (!receipt.has("request")) throw Kind.MALFORMED_VALUE.error("the value of " + key + " is no receipt");
+      if (digest.equals(receipt.text("request"))) return receipt.fields().get("result");
+      throw Kind.KEY_REUSED.error("another request has run under the key " + key).naming(key, Optional.empty());
+    });
+  }
+
+  /** Returns a snapshot with all acknowledged writes to the ranges, by default to all keys. */
+  public Snapshot snapshot(Range... ranges) {
+    List<Range> keys = ranges.length == 0 ? List.of(Range.ALL) : Range.merged(List.of(ranges));
+    Json request = new Json().with("op", "snapshot").with("of", keys.stream().map(Range::json).toList());
+    return new Snapshot(calls.reading(calls.run(request, false, null).number("version"), null), keys);
+  }
+
+  /** Follows the changes of a range from now on. */
+  public Watch watch(Range keys) { return watch(keys, null, false); }
+
+  /**
+   * Follows the changes of a range.
+   *
+   * @param after a position, or a version in decimal digits; null for the present
+   * @param inOrder whether the changes of all tablets come in the order of their versions
+   */
+  public Watch watch(Range keys, String after, boolean inOrder) { return new Watch(calls, keys, after, inOrder); }
+
+  /** Acquires a lock, and renews it three times per lease. If it stays taken for the whole wait, this is a CONFLICT. */
+  public Lock lock(Bytes key, Duration lease, Duration wait) {
+    return Lock.acquire(calls, key, lease.toMillis(), wait);
+  }
+
+  private static Bytes sha256(Bytes bytes) {
+    try {
+      return new Bytes(MessageDigest.getInstance("SHA-256").digest(bytes.array));
+    } catch (NoSuchAlgorithmException error) {
+      throw new AssertionError("each JDK has SHA-256", error);
+    }
+  }
+}

@@ -1,0 +1,97 @@
+package tenon;
+
+import java.time.Duration;
+import tenon.TenonException.Kind;
+import tenon.Transport.Reply;
+import tenon.Transport.Request;
+
+/**
+ * A lock that this process holds until {@link #close}. A stalled holder cannot know that it has lost the lock. So only
+ * {@link Transaction#require} and {@link #token} make its writes safe.
+ */
+public final class Lock implements AutoCloseable {
+  /** A silent node is noticed only after the wait of its request. */
+  private static final long WAIT_MILLIS_MAX = 1_000;
+
+  private final Calls calls;
+  private final Bytes key;
+  private final long lease;
+  private final Json grant;
+  private final Thread renewal = new Thread(this::renew, "tenon-lock");
+  private volatile long renewedAt;
+  private volatile TenonException loss;
+  private volatile boolean isClosed;
+
+  private Lock(Calls calls, Bytes key, long lease, Reply reply) {
+    this.calls = calls;
+    this.key = key;
+    this.lease = lease;
+    grant = reply.json();
+    renewedAt = reply.sentAt() + grant.number("waitedMs");
+    renewal.setDaemon(true);
+    renewal.start();
+  }
+
+  static Lock acquire(Calls calls, Bytes key, long lease, Duration wait) {
+    long start = Transport.now();
+    for (Duration left = wait; ; ) {
+      long slice = left.getSeconds() > 0 ? WAIT_MILLIS_MAX : Math.max(left.toMillis(), 0);
+      var request = new Request("POST", target(calls, key, "leaseMs=" + lease + "&waitMs=" + slice), true, slice);
+      try {
+        return new Lock(calls, key, lease, calls.transport().send(request, calls.end() + slice));
+      } catch (TenonException error) {
+        // A lock that a lost request takes has no holder who works, and expires.
+        if (error.kind() != Kind.CONFLICT && error.kind() != Kind.LOCK_LOST) throw error;
+        left = wait.minusMillis(Transport.now() - start);
+        if (left.isNegative() || left.isZero()) throw Kind.CONFLICT.error("another process holds the lock");
+      }
+    }
+  }
+
+  /** Returns the key of the lock. */
+  public Bytes key() { return key; }
+
+  /** Returns the value of the key, which is new for each holder. */
+  public String holder() { return grant.text("holder"); }
+
+  /** Returns the fencing token, which rises from holder to holder. */
+  public long token() { return grant.number("token"); }
+
+  /** Whether the lease still runs, as far as this process knows. */
+  public boolean isHeld() { return !isClosed && loss == null && Transport.now() < leaseEnd(); }
+
+  /** Releases the lock. Fails as LOCK_LOST if the lock was not renewed in time. */
+  @Override public synchronized void close() {
+    if (isClosed) return;
+    var lost = isHeld() ? null : new TenonException(Kind.LOCK_LOST, "the lock was not renewed in time", loss);
+    isClosed = true;
+    renewal.interrupt();
+    boolean wasInterrupted = Thread.interrupted();
+    try {
+      calls.transport().send(new Request("DELETE", target(calls, key, "holder=" + holder()), true, 0), calls.end());
+    } catch (TenonException error) {
+      loss = error; // The lock expires by itself.
+    }
+    if (wasInterrupted) Thread.currentThread().interrupt();
+    if (lost != null) throw lost.inDoubt(true);
+  }
+
+  private static String target(Calls calls, Bytes key, String query) {
+    return calls.path("lock") + "/" + Calls.escaped(key) + "?" + query + "&";
+  }
+
+  /** The holder stops a tenth of the lease early, because clocks differ. */
+  private long leaseEnd() { return renewedAt + lease / 10 * 9; }
+
+  private void renew() {
+    var request = new Request("PUT", target(calls, key, "holder=" + holder() + "&leaseMs=" + lease), false, 0);
+    try {
+      while (!isClosed) {
+        Transport.pause(Math.max(renewedAt + lease / 3 - Transport.now(), 0));
+        renewedAt = calls.transport().send(request, leaseEnd()).sentAt();
+      }
+    } catch (TenonException error) {
+      loss = error;
+    }
+  }
+}

@@ -1,0 +1,40 @@
+package tenon;
+
+import java.util.*;
+
+/** The reads that a {@link Keyspace} and a {@link Snapshot} share. */
+public abstract sealed class PagedReads implements Reads permits Keyspace, Snapshot {
+  final Calls calls;
+  private final List<Range> ranges;
+
+  PagedReads(Calls calls, List<Range> ranges) {
+    this.calls = calls;
+    this.ranges = ranges;
+  }
+
+  @Override public List<Optional<Item>> getMany(List<Bytes> keys) {
+    keys.forEach(key -> require(Range.only(key)));
+    return calls.getMany(keys);
+  }
+
+  /** Reads up to {@code limit} items, at most 10,000. {@code after} is null, or the cursor of the previous page. */
+  public Page page(Range keys, int limit, String after, boolean reverse) {
+    require(keys);
+    return calls.page(keys, limit, after, reverse);
+  }
+
+  @Override public List<Item> scan(Range keys, int limit, boolean reverse) {
+    List<Item> items = new ArrayList<>();
+    for (String cursor = null; items.size() != limit; ) {
+      Page page = page(keys, Math.min(limit - items.size(), Calls.PAGE_ITEMS), cursor, reverse);
+      items.addAll(page.items());
+      if ((cursor = page.next()) == null) break;
+    }
+    return items;
+  }
+
+  private void require(Range keys) {
+    if (ranges.stream().anyMatch(each -> each.covers(keys))) return;
+    throw TenonException.Kind.INVALID.error("the snapshot does not include these keys: add their range to it");
+  }
+}

@@ -1,0 +1,11 @@
+package tenon;
+
+import java.util.List;
+
+/** Reads that all see one instant. They work for the retention of the keyspace. */
+public final class Snapshot extends PagedReads {
+  Snapshot(Calls calls, List<Range> ranges) { super(calls, ranges); }
+
+  /** Returns the version of all reads. */
+  public long version() { return calls.at(); }
+}

@@ -1,0 +1,121 @@
+package tenon;
+
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.Optional;
+
+/** The changes of a range. A watch reports each change once, also if nodes fail. */
+public final class Watch implements AutoCloseable {
+  /** One change of keys. */
+  public sealed interface Change {}
+
+  /** The key has got this value. */
+  public record Put(Bytes key, Bytes value) implements Change {}
+
+  /** The key was deleted, or its value has expired. */
+  public record Delete(Bytes key) implements Change {}
+
+  /** All keys of the range were deleted. */
+  public record DeleteRange(Range keys) implements Change {}
+
+  /** The changes of one version. A new watch after the position continues behind them. */
+  public record Event(long version, List<Change> changes, String position) {}
+
+  /** A node reports its progress several times within the longest silence. */
+  private static final int SILENCE_MILLIS_MAX = 10_000, PAUSE_MILLIS = 20;
+
+  private final Calls calls;
+  private final String target;
+  private ByteBuffer unread;
+  private volatile Transport.Reply reply;
+  private volatile String position;
+  private volatile boolean isClosed;
+
+  Watch(Calls calls, Range keys, String after, boolean inOrder) {
+    if (after != null && !after.matches("[!-~]+")) throw new IllegalArgumentException(after + " is no position");
+    this.calls = calls;
+    target = calls.path("watch") + "?inOrder=" + inOrder + "&from=" + Calls.escaped(keys.from())
+        + (keys.to() == null ? "&" : "&to=" + Calls.escaped(keys.to()) + "&");
+    position = after;
+    receive(); // A change after the constructor must be reported, so the watch needs its start now.
+  }
+
+  /** Waits for the next event; empty after {@link #close}. After a failure as UNAVAILABLE, you can call it again. */
+  public synchronized Optional<Event> next() {
+    for (Json message = receive(); message != null; message = receive()) {
+      if (!"change".equals(message.text("event"))) continue;
+      List<Change> changes = message.list("changes").stream().map(Watch::change).toList();
+      return Optional.of(new Event(message.number("version"), changes, position));
+    }
+    return Optional.empty();
+  }
+
+  /** Returns the position behind all events so far. It also advances while no key changes. */
+  public String position() { return position; }
+
+  /** Ends the watch, also while another thread waits for an event. */
+  @Override public void close() {
+    isClosed = true;
+    Transport.Reply open = reply;
+    if (open != null && open.stream() != null) open.stream().close();
+  }
+
+  /** Returns the next message of any node; null if the watch is closed. */
+  private Json receive() {
+    for (long deadline = 0; !isClosed; Transport.pause(PAUSE_MILLIS)) {
+      if (reply == null) {
+        if (deadline == 0) deadline = calls.end();
+        String headers = position == null ? "" : "Last-Event-ID: " + position + "\r\n";
+        reply = calls.transport().send(new Transport.Request("GET", target, headers, null, false, null, 0), deadline);
+        unread = ByteBuffer.allocate(0);
+      }
+      Json message = isClosed || Thread.currentThread().isInterrupted() ? new Json() : readEvent(reply.stream());
+      if (message.is("ok")) {
+        position = message.text("position");
+        return message;
+      }
+      if (!isClosed) calls.transport().leave(reply.node());
+      if (reply.stream() != null) reply.stream().close();
+      reply = null;
+      if (message.has("error") && !TenonException.of(message, null).isPassing()) throw TenonException.of(message, null);
+    }
+    return null;
+  }
+
+  /** Returns an empty object if the stream breaks. Only an empty line completes an event. */
+  private Json readEvent(Connection stream) {
+    try {
+      String data = null;
+      for (String line = readLine(stream); data == null || !line.isEmpty(); line = readLine(stream)) {
+        if (line.startsWith("data:")) data = line.substring("data:".length());
+      }
+      return Json.parse(data);
+    } catch (IOException broken) {
+      return new Json();
+    }
+  }
+
+  private String readLine(Connection stream) throws IOException {
+    var line = new ByteArrayOutputStream();
+    while (true) {
+      while (unread.hasRemaining()) {
+        byte each = unread.get();
+        if (each == '\n') return new Bytes(line.toByteArray()).toString();
+        line.write(each);
+      }
+      byte[] piece = stream == null ? null : stream.allowingSilence(SILENCE_MILLIS_MAX).piece();
+      if (piece == null) throw new IOException("the stream has ended");
+      unread = ByteBuffer.wrap(piece);
+    }
+  }
+
+  private static Change change(Json change) {
+    return switch (change.text("op")) {
+      case "put" -> new Put(change.bytes("key"), change.bytes("value"));
+      case "delete" -> new Delete(change.bytes("key"));
+      default -> new DeleteRange(new Range(change.bytes("from"), change.bytes("to")));
+    };
+  }
+}

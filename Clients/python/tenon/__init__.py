@@ -1,0 +1,42 @@
+"""The client of Tenon, a distributed key-value store.
+
+    with tenon.Client(["http://127.0.0.1:7601", "http://127.0.0.1:7602"], token=token) as client:
+        accounts = client.keyspace("default")
+        accounts.put("alice", "100")
+
+Times are in seconds. Threads can share all objects. A call that fails raises a `TenonError`.
+"""
+
+from ._client import Client, Keyspace
+from ._errors import (
+    ConditionFailed,
+    Conflict,
+    Denied,
+    DiskFull,
+    HistoryGone,
+    Invalid,
+    KeyReused,
+    LockLost,
+    MalformedValue,
+    Outcome,
+    Overloaded,
+    QuotaExceeded,
+    SessionExpired,
+    TenonError,
+    TooLarge,
+    Unavailable,
+)
+from ._lock import Lock
+from ._reads import Snapshot
+from ._transaction import Transaction
+from ._tuples import Part, Stamp, pack, unpack
+from ._values import Condition, Data, Item, Page, Range
+from ._watch import Change, Delete, DeleteRange, Event, Put, Watch
+
+__all__ = [
+    "Change", "Client", "Condition", "ConditionFailed", "Conflict", "Data", "Delete",
+    "DeleteRange", "Denied", "DiskFull", "Event", "HistoryGone", "Invalid", "Item", "KeyReused",
+    "Keyspace", "Lock", "LockLost", "MalformedValue", "Outcome", "Overloaded", "Page", "Part",
+    "Put", "QuotaExceeded", "Range", "SessionExpired", "Snapshot", "Stamp", "TenonError",
+    "TooLarge", "Transaction", "Unavailable", "Watch", "pack", "unpack",
+]  # fmt: skip

@@ -1,0 +1,93 @@
+"""Locks that a thread renews."""
+
+import contextlib
+import math
+import threading
+import time
+from typing import Self
+
+from ._errors import Conflict, LockLost, Outcome, TenonError
+from ._reads import Calls
+from ._transport import Reply, Request
+from ._values import milliseconds
+
+# A silent node is noticed only after the wait of its request.
+_WAIT_SECONDS_MAX = 1.0
+# The holder stops early, because clocks differ.
+_LEASE_SHARE = 0.9
+
+
+class Lock:
+    """A lock that this process holds until `release`, or until the end of its `with` block.
+
+    A stalled holder cannot know that it has lost the lock. So only `Transaction.require` and
+    `token` make its writes safe.
+    """
+
+    def __init__(self, calls: Calls, key: bytes, lease: float, wait: float | None) -> None:
+        self._calls, self._path, self._lease = calls, calls.path("lock", key), lease
+        reply = self._acquire(time.monotonic() + (math.inf if wait is None else wait))
+        self.key = key
+        """The key of the lock."""
+        self.holder: str = reply.json["holder"]
+        """The value of the key, which is new for each holder."""
+        self.token = int(reply.json["token"])
+        """The fencing token, which rises from holder to holder."""
+        self._renewed_at: float = reply.sent_at + reply.json["waitedMs"] / 1000
+        self._loss: TenonError | None = None
+        self._is_released = threading.Event()
+        threading.Thread(target=self._renew, name="tenon-lock", daemon=True).start()
+
+    @property
+    def is_held(self) -> bool:
+        """Whether the lease still runs, as far as this process knows."""
+        is_over = self._is_released.is_set() or self._loss is not None
+        return not is_over and time.monotonic() < self._lease_end()
+
+    def release(self) -> None:
+        """Releases the lock. Raises `LockLost` if the lock was not renewed in time."""
+        if self._is_released.is_set():
+            return
+        was_held = self.is_held
+        self._is_released.set()
+        request = Request("DELETE", self._path, {"holder": self.holder}, is_write=True)
+        # If the request fails, the lock expires by itself.
+        with contextlib.suppress(TenonError):
+            self._calls.transport.send(request, self._calls.end())
+        if not was_held:
+            message = f"the lock {self.key!r} was not renewed in time"
+            raise LockLost(message, Outcome.UNKNOWN) from self._loss
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        try:
+            self.release()
+        except LockLost:
+            if kind is None:
+                raise
+
+    def _lease_end(self) -> float:
+        return self._renewed_at + self._lease * _LEASE_SHARE
+
+    def _acquire(self, end: float) -> Reply:
+        while True:
+            wait = min(max(end - time.monotonic(), 0), _WAIT_SECONDS_MAX)
+            query = {"leaseMs": milliseconds(self._lease), "waitMs": milliseconds(wait)}
+            request = Request("POST", self._path, query, is_write=True, wait=wait)
+            try:
+                return self._calls.transport.send(request, self._calls.end() + wait)
+            except (Conflict, LockLost):
+                # A lock that a lost request takes has no holder who works, and expires.
+                if time.monotonic() >= end:
+                    raise Conflict("another process holds the lock") from None
+
+    def _renew(self) -> None:
+        query = {"holder": self.holder, "leaseMs": milliseconds(self._lease)}
+        request = Request("PUT", self._path, query)
+        try:
+            while not self._is_released.wait(self._renewed_at + self._lease / 3 - time.monotonic()):
+                self._renewed_at = self._calls.transport.send(request, self._lease_end()).sent_at
+        except TenonError as error:
+            self._loss = error

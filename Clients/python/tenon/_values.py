@@ -1,0 +1,162 @@
+"""Keys, values, ranges and conditions, and their forms in JSON."""
+
+import base64
+import math
+from dataclasses import dataclass
+from typing import Any, Self, TypeAlias
+
+from ._errors import KINDS, ConditionFailed, Outcome, TenonError
+from ._tuples import Part, pack
+
+Data: TypeAlias = str | bytes | tuple[Part, ...]
+"""A key or a value. Text is stored as UTF-8, and a tuple as the bytes of `pack`."""
+Json: TypeAlias = dict[str, Any]
+
+INT_MIN, INT_MAX = -(1 << 63), (1 << 63) - 1
+
+
+def to_bytes(data: Data) -> bytes:
+    """Returns the bytes that Tenon stores."""
+    match data:
+        case str():
+            return data.encode()
+        case bytes():
+            return data
+        case tuple():
+            return pack(data)
+    raise TypeError(f"a key or a value is str, bytes or tuple, not {type(data).__name__}")
+
+
+def to_base64(data: Data) -> str:
+    """Returns the form of bytes in a request."""
+    return base64.b64encode(to_bytes(data)).decode()
+
+
+def bytes_in(answer: Json, name: str) -> bytes:
+    """Returns a field that is text, or base64 under the name with the suffix 64."""
+    text: str | None = answer.get(name)
+    return base64.b64decode(answer[name + "64"]) if text is None else text.encode()
+
+
+def milliseconds(seconds: float) -> int:
+    """Rounds up, so that a short time stays positive."""
+    return math.ceil(seconds * 1000)
+
+
+@dataclass(frozen=True)
+class Item:
+    """A key with its value. A value that the running transaction has written has the version 0."""
+
+    key: bytes
+    value: bytes
+    version: int
+
+    @property
+    def text(self) -> str:
+        """The value, decoded from UTF-8."""
+        return self.value.decode()
+
+
+@dataclass(frozen=True)
+class Page:
+    """A page of a list. The cursor `next` never expires, and is None on the last page."""
+
+    items: list[Item]
+    next: str | None
+
+
+@dataclass(frozen=True)
+class Range:
+    """The keys from `start` up to `end`, which is not included. By default, all keys."""
+
+    start: bytes = b""
+    end: bytes | None = None
+
+    @classmethod
+    def between(cls, start: Data, end: Data | None) -> Self:
+        """Returns the range between two keys of any type."""
+        return cls(to_bytes(start), None if end is None else to_bytes(end))
+
+    @classmethod
+    def prefix(cls, prefix: Data) -> Self:
+        """Returns the keys that begin with these bytes, or for a tuple with these whole parts."""
+        start = to_bytes(prefix)
+        if isinstance(prefix, tuple):
+            return cls(start, start + b"\xff")
+        stem = start.rstrip(b"\xff")
+        return cls(start, stem[:-1] + bytes([stem[-1] + 1]) if stem else None)
+
+    @classmethod
+    def only(cls, key: Data) -> Self:
+        """Returns the range of a single key."""
+        return cls(to_bytes(key), to_bytes(key) + b"\0")
+
+    def __contains__(self, key: bytes) -> bool:
+        return self.start <= key and (self.end is None or key < self.end)
+
+
+@dataclass(frozen=True)
+class Condition:
+    """The state that a key must have for a write. Set exactly one field."""
+
+    absent: bool = False
+    version: int | None = None
+    value: Data | None = None
+
+    def __post_init__(self) -> None:
+        if self.absent + (self.version is not None) + (self.value is not None) != 1:
+            raise ValueError("a condition has exactly one of absent, version and value")
+
+
+def condition_json(condition: Condition) -> Json:
+    """Returns the fields of a condition."""
+    if condition.value is not None:
+        return {"value64": to_base64(condition.value)}
+    return {"absent": True} if condition.absent else {"version": str(condition.version)}
+
+
+def range_json(keys: Range) -> Json:
+    """Returns the fields of a range."""
+    end = {} if keys.end is None else {"to64": to_base64(keys.end)}
+    return {"from64": to_base64(keys.start)} | end
+
+
+def write_json(op: str, key: Data, expires_in: float | None = None, **fields: object) -> Json:
+    """Returns a write of one key, as a request or as a step."""
+    lifetime = {} if expires_in is None else {"expiresInMs": milliseconds(expires_in)}
+    return {"op": op, "key64": to_base64(key)} | fields | lifetime
+
+
+def item_in(answer: Json, key: bytes) -> Item | None:
+    """Returns the value of an answer with the field `found`."""
+    if not answer.get("found"):
+        return None
+    return Item(key, bytes_in(answer, "value"), int(answer["version"]))
+
+
+def error_in(answer: Json, key: bytes | None = None) -> TenonError:
+    """Returns the error of a failed request for `key`."""
+    outcome = Outcome.NOT_APPLIED if answer.get("outcome") == "notApplied" else Outcome.UNKNOWN
+    error = KINDS.get(answer.get("error", ""), TenonError)(answer.get("message", ""), outcome)
+    if isinstance(error, ConditionFailed) and key is not None:
+        error.failed_key, error.current = key, item_in(answer, key)
+    return error
+
+
+def merged(ranges: list[Range]) -> list[Range]:
+    """Returns the same keys as sorted ranges that neither touch nor overlap."""
+    result: list[Range] = []
+    for keys in sorted(ranges, key=lambda each: each.start):
+        if not result or (result[-1].end is not None and result[-1].end < keys.start):
+            result.append(keys)
+        elif not covers(result[-1:], keys):
+            result[-1] = Range(result[-1].start, keys.end)
+    return result
+
+
+def covers(ranges: list[Range], keys: Range) -> bool:
+    """Whether merged ranges contain all of `keys`."""
+    return any(
+        each.start <= keys.start and (each.end is None or (keys.end is not None and keys.end <= each.end))
+        for each in ranges
+    )
