@@ -387,6 +387,13 @@ let tests: [Target] = [
         dependencies: ["TenonEtcd", "TenonEtcdMessages", "TenonWire", "TenonCore", .swiftProtobuf]),
     // Checks of the source tree itself: imports, layout, words. No target of ours needed.
     .testTarget(name: "TidyTests"),
+    // Runs the scenarios that all client libraries share. Tests/Clients/run starts it.
+    .executableTarget(
+        name: "scenario-driver",
+        dependencies: [
+            "TenonClient", "TenonCore", "TenonDrills", "TenonLocalCluster", "TenonSecurity",
+            "TenonText",
+        ], path: "Tests/Clients/swift"),
     // Real processes of the release binary.
     .testTarget(
         name: "EndToEndTests",

@@ -8,7 +8,7 @@ struct ImportTests {
     @Test("The manifest follows the layers, and the libraries compile no server")
     func declaredArrows() throws {
         let package = try PackageDescription.ofThisPackage()
-        let targets = package.targets.filter { $0.type != "test" }
+        let targets = package.targets.filter { $0.type != "test" && $0.name != "scenario-driver" }
         #expect(Set(targets.map(\.name)) == Set(Layer.ofModule.keys))
         for target in targets {
             let extra = target.dependencyNames.filter { !Layer.allows(target.name, toImport: $0) }

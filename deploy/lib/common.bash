@@ -91,6 +91,8 @@ require_swift() {
         "the Swift toolchain (6.3 or later) is missing: see https://www.swift.org/install/linux"
 }
 
+require_jdk() { command -v javac > /dev/null || require_packages default-jdk-headless; }
+
 require_build_tools() {
     require_swift
     require_packages libexpat1-dev liblz4-dev libssl-dev pkg-config

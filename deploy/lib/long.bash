@@ -43,6 +43,7 @@ long_traits() {
 long_packages() {
     step "install the package and the image" Tests/Package/run
     step "build programs from a git URL" Tests/Package/client
+    step "install the wheel and the jar" Tests/Clients/run packages
 }
 
 long_platforms() { step "check other platforms" with_release Tests/Platforms/run; }

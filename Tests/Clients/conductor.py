@@ -1,0 +1,191 @@
+"""Sends the commands of scenarios to a driver of each library, and causes the faults."""
+
+import atexit
+import base64
+import contextlib
+import functools
+import json
+import os
+import re
+import select
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from cluster import ROOT, ClusterTest
+from commands import PATIENCE, Failure, eventually, run
+from proxy import Losses, Proxy
+
+HERE = Path(__file__).resolve().parent
+SOURCES = {"Python": ROOT / "Clients/python", "Java": ROOT / "Clients/java"}
+# Keys such as a, m and z, and the accounts of the bank, lie in different tablets.
+BORDERS = "bank/3", "bank/6", "card/5", "list/c", "n"
+
+
+class Mismatch(Failure):
+    """An answer differs from the scenario."""
+
+
+@dataclass
+class Scenario:
+    name: str
+    networks: list[str]
+    lines: list[str]
+
+
+def scenarios() -> list[Scenario]:
+    found = []
+    for line in map(str.strip, (HERE / "scenarios.txt").read_text("utf-8").splitlines()):
+        if title := re.fullmatch(r"== (.*?)(?: \[(reliable|lossy|silent)\])?", line):
+            found.append(Scenario(title[1], [title[2]] if title[2] else ["reliable", "lossy"], []))
+        elif line and not line.startswith("#"):
+            found[-1].lines.append(line)
+    return found
+
+
+class Driver:
+    """The process of one library. It answers each line of JSON with a line of JSON."""
+
+    def __init__(self, name: str, command: list[object], **environment: str) -> None:
+        self.name, self.losses = name, None
+        self._proxies = contextlib.ExitStack()
+        self._process = subprocess.Popen(
+            list(map(str, command)), stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=os.environ | environment
+        )
+
+    def close(self) -> None:
+        with contextlib.suppress(BrokenPipeError), self._process:
+            self._process.kill()
+        self._proxies.close()
+
+    def send(self, op: str, **fields: object) -> None:
+        self._process.stdin.write(json.dumps({"op": op} | fields).encode() + b"\n")
+        self._process.stdin.flush()
+
+    def receive(self):
+        has_answer = select.select([self._process.stdout], [], [], 2 * PATIENCE)[0]
+        if not (line := has_answer and self._process.stdout.readline()):
+            raise Failure(f"the driver of {self.name} has ended or hangs")
+        return json.loads(line)
+
+    def ask(self, op: str, **fields: object):
+        self.send(op, **fields)
+        return self.receive()
+
+    def connect(self, cluster, lose_one_in: int | None = None, first: str = "n1", **settings: object) -> None:
+        """Gives the driver a new client. A library over HTTP begins with the node `first`."""
+        self._proxies.close()
+        nodes = sorted(cluster.origins, key=lambda node: node != first)
+        endpoints = [cluster.origins[node] for node in nodes]
+        if lose_one_in and self.name == "Swift":
+            # Its proxies draw the lost answers, and one call can need several answers in a row.
+            settings["loseOneIn"] = 1 if lose_one_in == 1 else 2 * lose_one_in
+        elif lose_one_in:
+            self.losses = Losses(lose_one_in)
+            proxies = [Proxy(cluster.address(node), self.losses) for node in nodes]
+            endpoints = [self._proxies.enter_context(contextlib.closing(proxy)).url for proxy in proxies]
+        defaults = {"folder": str(cluster.folder), "endpoints": endpoints, "token": cluster.admin, "timeoutMs": PATIENCE * 1000}
+        if (answer := self.ask("connect", **defaults | settings)) != "open":
+            raise Failure(f"{self.name} has not connected: {answer}")
+
+    def lost_answers(self) -> int:
+        return self.ask("lost") if self.name == "Swift" else self.losses.count
+
+
+class Performance:
+    """One run of a scenario. The driver `other` runs the lines that begin with this word."""
+
+    def __init__(self, cluster, driver: Driver, other: Driver, leader: str | None = None) -> None:
+        self._cluster, self._driver, self._other, self._leader = cluster, driver, other, leader
+        self._values: dict[str, str] = {}
+        self._repair = contextlib.ExitStack()
+
+    def play(self, scenario: Scenario) -> None:
+        if self._other.ask("deleteRange", prefix="") is not None:
+            raise Failure("the keyspace was not emptied")
+        with self._repair:
+            for line in scenario.lines:
+                if line.startswith("eventually "):
+                    rest = line.removeprefix("eventually ")
+                    eventually(lambda rest=rest: self._follow(rest) or True, what=line, despite=(Mismatch,), pause=0.1)
+                else:
+                    self._follow(line)
+
+    def _follow(self, line: str) -> None:
+        other, op, fields, expected = re.fullmatch(r"(other )?(\w+)(?: +(\{.*?\}))?(?: +-> (.*))?", line).groups()
+        driver = self._other if other else self._driver
+        fields = json.loads(fields or "{}", object_hook=lambda part: {
+            name: self._values[value] if str(value).startswith("$") else value for name, value in part.items()
+        })
+        own = getattr(self, f"_do_{op}", None)
+        answer = own(**fields) if own else driver.ask(op, **fields)
+        is_error = isinstance(answer, dict) and "error" in answer
+        if not (self._fits(answer, json.loads(expected)) if expected else not is_error):
+            raise Mismatch(f"{driver.name}: `{line}` has the answer {json.dumps(answer)}")
+
+    def _fits(self, answer, expected) -> bool:
+        if isinstance(expected, dict):
+            return isinstance(answer, dict) and all(self._fits(answer.get(name), part) for name, part in expected.items())
+        if str(expected).startswith("$"):
+            return isinstance(answer, str) and self._values.setdefault(expected, answer) == answer
+        if str(expected).startswith(">$"):
+            return isinstance(answer, str) and int(answer) > int(self._values[expected[1:]])
+        return json.dumps(answer) == json.dumps(expected)
+
+    def _do_kill(self) -> None:
+        self._cluster.control("kill", self._leader)
+        self._repair.callback(self._cluster.restart, self._leader)
+
+    def _do_pause(self) -> None:
+        self._cluster.control("pause", self._leader)
+        self._repair.callback(eventually, lambda: self._cluster.is_ready(self._leader))
+        self._repair.callback(self._cluster.control, "resume", self._leader)
+
+    def _do_repair(self) -> None:
+        self._repair.close()
+
+    def _do_sleep(self, ms: int) -> None:
+        time.sleep(ms / 1000)
+
+    def _do_vectors(self) -> list[object]:
+        def holds(key, hex: str) -> bool:
+            encoded = base64.b64encode(bytes.fromhex(hex)).decode()
+            return self._driver.ask("pack", key=key) == hex and self._driver.ask("unpack", key=key, base64=encoded) is True
+
+        return [vector for vector in json.loads((ROOT / "Tests/Vectors/tuples.json").read_text()) if not holds(**vector)]
+
+
+class DriverTest(ClusterTest):
+    """Tests that share three nodes with several tablets."""
+
+    options = ()
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        for border in BORDERS:
+            cls.cluster.tenon("tablet", "split", "default", "--at", border)
+
+    def start(self, name: str, source: Path | None = None, **environment: str) -> Driver:
+        """Starts the driver of a library, or of its changed copy in `source`."""
+        if name == "Java":
+            # The first tier of the compiler starts faster, and needs less of two busy cores.
+            command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", compiled(source or SOURCES[name]), "tenon.Driver"]
+        elif name == "Python":
+            command, environment["PYTHONPATH"] = [sys.executable, HERE / "driver.py"], str(source or SOURCES[name])
+        else:
+            command = [os.environ["TENON_DRIVER_BINARY"]]
+        return self.enterContext(contextlib.closing(Driver(name, command, **environment)))
+
+
+@functools.cache
+def compiled(source: Path) -> str:
+    """Returns the class path of the Java library in `source`, with the driver."""
+    classes = tempfile.mkdtemp(prefix="tenon-classes-")
+    atexit.register(shutil.rmtree, classes)
+    run("javac", "-J-XX:TieredStopAtLevel=1", "-d", classes, HERE / "Driver.java", *source.glob("src/main/java/tenon/*.java"))
+    return classes

@@ -1,0 +1,205 @@
+"""Runs the commands of conductor.py with the Python library. scenarios.txt describes them."""
+
+import base64
+import concurrent.futures
+import json
+import random
+import sys
+import threading
+import uuid
+
+import tenon
+
+
+class Thrown(Exception):
+    """The error of an application."""
+
+
+def serve(first, run):
+    """Sends `first`, and answers commands. Returns the command that ends the scope."""
+    print(json.dumps(first), flush=True)
+    while line := sys.stdin.readline():
+        command = json.loads(line)
+        if command["op"] in ("connect", "commit", "throw", "end"):
+            return command
+        try:
+            answer = run(command)
+        except Thrown:
+            answer = "thrown"
+        except tenon.TenonError as error:
+            kind, current = type(error).__name__, getattr(error, "current", None)
+            answer = {
+                "error": kind[0].lower() + kind[1:], "outcome": error.outcome, "message": str(error),
+                "failedKey": shown(error.failed_key), "current": shown(current),
+            }
+        print(json.dumps(answer), flush=True)
+    return None
+
+
+def data(part):
+    """Returns text, or a part of a key in the notation of Tests/Vectors/tuples.json."""
+    match part:
+        case list():
+            return tuple(map(data, part))
+        case {"bytes": text}:
+            return base64.b64decode(text)
+        case {"double": text}:
+            return float(text)
+        case {"uuid": text}:
+            return uuid.UUID(text)
+        case {"stamp": text}:
+            return tenon.Stamp(*map(int, text.split()))
+    return part
+
+
+def shown(value):
+    match value:
+        case tenon.Item():
+            return shown(value.value)
+        case tenon.Put():
+            return ["put", shown(value.key), shown(value.value)]
+        case tenon.Delete():
+            return ["delete", shown(value.key)]
+        case tenon.DeleteRange():
+            return ["deleteRange", shown(value.keys.start), shown(value.keys.end)]
+        case bytes():
+            try:
+                return value.decode()
+            except UnicodeDecodeError:
+                return value.hex()
+    return None if value is None else [shown(each) for each in value]
+
+
+def options(command):
+    """Returns the keyword arguments that a command gives."""
+    names = {"min": "minimum", "max": "maximum", "limit": "limit", "reverse": "reverse", "after": "after"}
+    times = {"expiresInMs": "expires_in", "leaseMs": "lease", "waitMs": "wait"}
+    conditions = {"ifAbsent": ("absent", bool), "ifVersion": ("version", int), "ifValue": ("value", data)}
+    when = {name: kind(command[field]) for field, (name, kind) in conditions.items() if field in command}
+    return (
+        {name: command[field] for field, name in names.items() if field in command}
+        | {name: command[field] / 1000 for field, name in times.items() if field in command}
+        | ({"when": tenon.Condition(**when)} if when else {})
+    )
+
+
+def access(scope, command):
+    """Runs a read or a write on a keyspace, a snapshot or a transaction."""
+    key = data(command.get("key"))
+    match op := command["op"]:
+        case "get":
+            return shown(scope.get(key))
+        case "getMany":
+            return shown(scope.get_many(data(command["keys"])))
+        case "scan":
+            return shown(scope.scan(keys_of(command), **options(command)))
+        case "put" | "append":
+            version = getattr(scope, op)(key, data(command["value"]), **options(command))
+            return version and str(version)
+        case "add" | "adjust":
+            return getattr(scope, op)(key, command["amount"], **options(command))
+        case "delete":
+            return scope.delete(key, **options(command))
+    raise ValueError(command)
+
+
+def keys_of(command):
+    return tenon.Range.prefix(data(command["prefix"]))
+
+
+def work(tx):
+    end = serve("run", lambda command: access(tx, command))
+    if end is None or end["op"] != "commit":
+        raise Thrown
+    return end.get("result", "done")
+
+
+def run(keys, command, lock=None, watch=None):
+    key = data(command.get("key"))
+    if "timeoutMs" in command:
+        keys = keys.with_timeout(command["timeoutMs"] / 1000)
+    match command["op"]:
+        case "version":
+            return (item := keys.get(key)) and str(item.version)
+        case "page":
+            page = keys.page(keys_of(command), **options(command))
+            return {"values": shown(page.items), "next": page.next}
+        case "deleteRange":
+            return keys.delete_range(keys_of(command))
+        case "pack":
+            return tenon.pack(key).hex()
+        case "unpack":
+            # Unlike ==, the text tells 0 from False, 0.0 and -0.0.
+            return repr(tenon.unpack(base64.b64decode(command["base64"]))) == repr(key)
+        case "transaction":
+            return keys.transaction(work)
+        case "once":
+            return keys.once(key, command["request"], work)
+        case "snapshot":
+            snapshot = keys.snapshot(keys_of(command))
+            serve("open", lambda inner: access(snapshot, inner))
+        case "watch":
+            with keys.watch(keys_of(command), in_order=True, **options(command)) as opened:
+                serve("open", lambda inner: run(keys, inner, watch=opened))
+        case "next":
+            if "closeAfterMs" in command:
+                threading.Timer(command["closeAfterMs"] / 1000, watch.close).start()
+            event = next(watch, None)
+            return event and {"changes": shown(event.changes), "position": event.position}
+        case "lock":
+            with keys.lock(key, **options(command)) as held:
+                serve(str(held.token), lambda inner: run(keys, inner, lock=held))
+        case "isHeld":
+            return lock.is_held
+        case "guarded":
+            try:
+                keys.transaction(lambda tx: (tx.require(lock), tx.put(key, command["value"])))
+            except tenon.LockLost:
+                return False
+            return True
+        case "transfers":
+            with concurrent.futures.ThreadPoolExecutor(command["workers"]) as pool:
+                return sum(pool.map(lambda worker: transfers(keys, command, worker), range(command["workers"])))
+        case _:
+            return access(keys, command)
+    return "closed"
+
+
+def transfers(keys, command, worker):
+    """Returns the number of transfers that have moved money."""
+
+    def move(tx):
+        if "counter" in command:
+            tx.adjust(command["counter"], 1)
+        if worker >= command["readers"]:
+            tx.adjust(source, -amount, minimum=command["min"])
+            tx.adjust(target, amount)
+            return
+        before = [int(item.value) if item else 0 for item in tx.get_many([source, target])]
+        if before[0] - amount < command["min"]:
+            raise Thrown
+        tx.put(source, str(before[0] - amount))
+        tx.put(target, str(before[1] + amount))
+
+    moved = 0
+    for _ in range(command["each"]):
+        source, target = (f"bank/{number}" for number in random.sample(range(command["accounts"]), 2))
+        amount = random.randint(1, 50)
+        try:
+            keys.transaction(move)
+        except (Thrown, tenon.ConditionFailed):
+            continue
+        moved += 1
+    return moved
+
+
+def session(connect):
+    settings = {name: connect.get(name) for name in ("token", "ca", "certificate")}
+    with tenon.Client(connect["endpoints"], timeout=connect["timeoutMs"] / 1000, **settings) as client:
+        return serve("open", lambda command: run(client.keyspace("default"), command))
+
+
+if __name__ == "__main__":
+    following = json.loads(sys.stdin.readline())
+    while following:
+        following = session(following)

@@ -1,0 +1,63 @@
+"""A proxy on loopback between an HTTP library and one node, which loses answers."""
+
+import contextlib
+import itertools
+import selectors
+import socket
+import threading
+from collections.abc import Callable
+
+
+class Proxy:
+    """Passes all requests on. A lost answer ends its connection, as on a real network.
+
+    `fate` gets the first bytes of each answer and of each change of a watch. It returns None to pass
+    them on, or the last bytes that the client receives on this connection.
+    """
+
+    def __init__(self, node: tuple[str, int], fate: Callable[[bytes], bytes | None], tls=None, host: str = "127.0.0.1") -> None:
+        self._node, self._fate, self._tls = node, fate, tls
+        self._listener = socket.create_server((host, 0))
+        self.url = f"{'https' if tls else 'http'}://{host}:{self._listener.getsockname()[1]}"
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def close(self) -> None:
+        self._listener.shutdown(socket.SHUT_RDWR)
+        self._listener.close()
+
+    def _accept(self) -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self._serve, args=self._listener.accept()[:1], daemon=True).start()
+
+    def _serve(self, plain: socket.socket) -> None:
+        with contextlib.suppress(OSError), plain, socket.create_connection(self._node) as node:
+            for end in plain, node:
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            with self._tls.wrap_socket(plain, server_side=True) if self._tls else plain as client:
+                self._copy(client, node)
+
+    def _copy(self, client: socket.socket, node: socket.socket) -> None:
+        with selectors.DefaultSelector() as ready:
+            for end in client, node:
+                ready.register(end, selectors.EVENT_READ)
+            while piece := (source := ready.select()[0][0].fileobj).recv(1 << 16):
+                begins = source is node and (piece.startswith(b"HTTP/1.1 ") or b"event: change" in piece)
+                if begins and (last := self._fate(piece)) is not None:
+                    client.sendall(last)
+                    return
+                (client if source is node else node).sendall(piece)
+
+
+class Losses:
+    """A fate that loses one in `period` answers: in turn all of it, its second half, and its end."""
+
+    def __init__(self, period: int) -> None:
+        self._period, self._numbers = period, itertools.count(1)
+        self.count = 0
+
+    def __call__(self, piece: bytes) -> bytes | None:
+        if next(self._numbers) % self._period:
+            return None
+        self.count += 1
+        return piece[: (0, len(piece) // 2, len(piece.rstrip()))[self.count % 3]]

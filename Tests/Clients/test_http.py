@@ -1,0 +1,144 @@
+"""The parts that only the libraries over HTTP have: TLS, tokens, clocks and proxies."""
+
+import contextlib
+import glob
+import json
+import ssl
+import sys
+
+from commands import eventually, free_port, run
+from conductor import SOURCES, DriverTest
+from proxy import Proxy
+
+
+def reply(status: int, body: str) -> bytes:
+    return f"HTTP/1.1 {status} Error\r\nConnection: close\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+
+
+def refusal(status: int, error: str) -> bytes:
+    return reply(status, json.dumps({"ok": False, "error": error, "outcome": "notApplied", "message": "made up"}))
+
+
+class HTTP(DriverTest):
+    def drivers(self, **environment: str):
+        return [self.start(name, **environment) for name in SOURCES]
+
+    def proxy(self, fate, tls=None) -> str:
+        return self.enterContext(contextlib.closing(Proxy(self.cluster.address("n1"), fate, tls))).url
+
+    def assert_fails(self, answer, error: str, outcome: str = "notApplied") -> None:
+        self.assertIsInstance(answer, dict)
+        self.assertEqual((answer["error"], answer["outcome"]), (error, outcome), answer)
+
+    def test_tls_checks_the_node_and_presents_the_client_certificate(self) -> None:
+        folder = self.cluster.folder / "certs"
+        self.cluster.tenon("cert", "client", "shop")
+        files = {"ca": f"{folder}/shop/ca.pem", "certificate": [f"{folder}/shop/client.pem", f"{folder}/shop/client.key"]}
+        nodes = [origin.replace("http:", "https:") for origin in self.cluster.origins.values()]
+        # On loopback, a node demands no certificate.
+        demanding = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=files["ca"])
+        demanding.verify_mode = ssl.CERT_REQUIRED
+        demanding.load_cert_chain(folder / "n1/node.pem", folder / "n1/node.key")
+        front = self.proxy(lambda _: None, demanding)
+        for driver in self.drivers():
+            key = f"tls/{driver.name}"
+            for count, (endpoints, given) in enumerate([(nodes, files), (nodes, {"ca": files["ca"]}), ([front], files)], 1):
+                driver.connect(self.cluster, endpoints=endpoints, **given)
+                self.assertEqual(driver.ask("watch", prefix=key), "open")
+                self.assertEqual(driver.ask("add", key=key, amount=1), count)
+                self.assertEqual(driver.ask("next")["changes"], [["put", key, str(count)]])
+                self.assertEqual(driver.ask("end"), "closed")
+            driver.connect(self.cluster, endpoints=[front], ca=files["ca"], timeoutMs=500)
+            self.assert_fails(driver.ask("get", key=key), "unavailable")
+            # The system does not trust the cluster's authority.
+            driver.connect(self.cluster, endpoints=nodes)
+            self.assert_fails(driver.ask("add", key=key, amount=1), "denied")
+            # The node's certificate does not name this address.
+            with contextlib.closing(Proxy(self.cluster.address("n1"), lambda _: None, demanding, "127.0.0.9")) as misnamed:
+                driver.connect(self.cluster, endpoints=[misnamed.url], **files)
+                self.assert_fails(driver.ask("add", key=key, amount=1), "denied")
+
+    def test_a_token_without_the_right_is_denied(self) -> None:
+        for driver in self.drivers():
+            for token in "wrong", self.cluster.monitor + "\n":
+                driver.connect(self.cluster, token=token)
+                self.assert_fails(driver.ask("put", key="a", value="1"), "denied")
+                self.assert_fails(driver.ask("watch", prefix="a"), "denied")
+
+    def test_a_write_that_reaches_no_node_is_not_applied(self) -> None:
+        nowhere = f"http://127.0.0.1:{free_port()}"
+        for driver in self.drivers():
+            driver.connect(self.cluster, endpoints=[nowhere], timeoutMs=200)
+            self.assert_fails(driver.ask("put", key="a", value="1"), "unavailable")
+            driver.connect(self.cluster, endpoints=[nowhere, self.cluster.origins["n2"]])
+            self.assertEqual(driver.ask("add", key=f"next/{driver.name}", amount=1), 1)
+
+    def test_only_a_definite_answer_ends_a_doubt(self) -> None:
+        for driver in self.drivers():
+            for fates, error, outcome in [
+                ([refusal(503, "unavailable"), refusal(507, "diskFull")], "diskFull", "notApplied"),
+                ([b"", refusal(507, "diskFull")], "diskFull", "unknown"),
+                ([reply(503, "<html>"), refusal(403, "denied")], "denied", "unknown"),
+                ([reply(200, "{}"), refusal(429, "overloaded"), refusal(403, "denied")], "denied", "unknown"),
+                ([b"", refusal(412, "conditionFailed")], "conditionFailed", "notApplied"),
+            ]:
+                # On a busy machine, an attempt can time out. The outcome is then rightly unknown.
+                def attempt(driver=driver, fates=fates, expected=(error, outcome)) -> bool:
+                    left = list(fates)
+                    driver.connect(self.cluster, endpoints=[self.proxy(lambda _: left.pop(0) if left else None)])
+                    answer = driver.ask("put", key="doubt", value="1")
+                    self.assert_fails(answer, *expected)
+                    return not left
+
+                eventually(attempt, what=f"{driver.name} reports {error}, {outcome}", despite=(AssertionError,), pause=1)
+
+    def test_a_clock_that_is_an_hour_ahead_stops_no_write(self) -> None:
+        (library,) = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
+        clock = {"FAKETIME": "+1h", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
+        for driver in self.drivers(LD_PRELOAD=library, **clock):
+            key, answers = f"clock/{driver.name}", []
+            driver.connect(self.cluster, endpoints=[self.proxy(answers.append)])
+            # If the first attempt times out, its key must stay. The node then refuses this call.
+            eventually(lambda driver=driver, key=key: isinstance(driver.ask("put", key=key, value="1"), str), pause=1)
+            self.assertEqual(driver.ask("add", key=key, amount=1), 2)
+            self.assertIn(b"is ahead of the cluster", b"".join(answers))
+
+    def test_large_values_span_pages_and_have_a_limit(self) -> None:
+        values = [letter * (3 << 20) for letter in "abcd"]
+        for driver in self.drivers():
+            driver.connect(self.cluster)
+            for value in values:
+                self.assertIsInstance(driver.ask("put", key=f"large/{value[0]}", value=value), str)
+            self.assertTrue(driver.ask("scan", prefix="large/") == values)
+            self.assertEqual(driver.ask("transaction"), "run")
+            self.assertTrue(driver.ask("scan", prefix="large/", reverse=True) == values[::-1])
+            self.assertEqual(driver.ask("commit"), "done")
+            for mebibytes in 5, 10:
+                self.assert_fails(driver.ask("put", key="large", value="x" * (mebibytes << 20)), "tooLarge")
+
+    def test_a_holder_learns_that_its_renewal_has_failed(self) -> None:
+        for driver in self.drivers():
+            driver.connect(self.cluster)
+            self.assertIsInstance(driver.ask("lock", key=f"lock/{driver.name}", leaseMs=1000, waitMs=60_000), str)
+            self.assertIsInstance(driver.ask("put", key=f"lock/{driver.name}", value="thief"), str)
+            eventually(lambda driver=driver: driver.ask("isHeld") is False, what="the holder notices the loss")
+            self.assert_fails(driver.ask("end"), "lockLost", "unknown")
+
+    def test_a_forked_python_process_has_its_own_connections(self) -> None:
+        program = """if True:
+            import os, sys, tenon
+            keys = tenon.Client(sys.argv[1:2], token=sys.argv[2], timeout=120).keyspace("default")
+            keys.put("fork", "the connection exists")
+            child = os.fork()
+            for number in map(str, range(100)):
+                keys.put(f"fork/{child}", number)
+                assert keys.get(f"fork/{child}").text == number
+            sys.exit(child and os.wait()[1] != 0)"""
+        run(sys.executable, "-c", program, self.cluster.origins["n1"], self.cluster.admin, cwd=SOURCES["Python"])
+
+    def test_another_thread_can_close_a_waiting_watch(self) -> None:
+        for driver in self.drivers():
+            driver.connect(self.cluster)
+            self.assertEqual(driver.ask("watch", prefix="quiet/"), "open")
+            self.assertIsNone(driver.ask("next", closeAfterMs=100))
+            self.assertEqual(driver.ask("end"), "closed")
