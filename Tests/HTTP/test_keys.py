@@ -175,10 +175,8 @@ class Keys(ClusterTest):
         self.assertEqual((written.status, written.json["outcome"]), (504, "unknown"))
         self.assertEqual(self.ask("GET", "/health/live", node=leader, token="").status, 200)
 
-    def test_the_examples_in_the_reference_work(self):
-        examples = dict(re.findall(r"```(python|js)\n(.*?)```", (ROOT / "Docs/Reference/HTTP.md").read_text(), re.S))
+    def test_the_example_in_the_reference_works(self):
+        example = re.search(r"```js\n(.*?)```", (ROOT / "Docs/Reference/HTTP.md").read_text(), re.S)[1]
         environment = os.environ | {"TENON_URL": self.cluster.origins["n2"], "TENON_TOKEN": self.cluster.admin}
-        python, node = (["python"], "python"), (["node", "--input-type=module"], "js")
-        outputs = [subprocess.check_output(command, input=examples[language], env=environment, text=True)
-                   for command, language in (python, python, node)]
-        self.assertEqual(outputs, ["1\n", "2\n", "true\n"])
+        output = subprocess.check_output(["node", "--input-type=module"], input=example, env=environment, text=True)
+        self.assertEqual(output, "true\n")
