@@ -45,7 +45,7 @@ import Testing
             Set(Feature.allCases).subtracting(report.features) == [
                 .load, .quotas, .lifts, .unevenCities, .switchOvers, .nodeChanges, .repairs,
                 .drains, .stalledNodes, .slowNodes, .tunnels, .batches, .sharedHeartbeats,
-                .archive,
+                .archive, .appends,
             ])
     }
 
