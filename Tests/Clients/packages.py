@@ -26,7 +26,6 @@ class Packages(ClusterTest):
         for number, origin in enumerate(self.cluster.origins.values(), 1):
             program = program.replace(f"http://127.0.0.1:760{number}", origin)
         (self.folder / file).write_text(program)
-        self.cluster.tenon("delete", "alice")
         environment = {"PATH": os.environ["PATH"], "TENON_TOKEN": self.cluster.token("shop", "all-data")}
         self.assertEqual(run(*command, file, cwd=self.folder, env=environment).stdout, output)
 

@@ -6,7 +6,7 @@ import json
 import ssl
 import sys
 
-from commands import eventually, free_port, run
+from commands import PATIENCE, eventually, free_port, run
 from conductor import SOURCES, DriverTest
 from proxy import Proxy
 
@@ -29,6 +29,15 @@ class HTTP(DriverTest):
     def assert_fails(self, answer, error: str, outcome: str = "notApplied") -> None:
         self.assertIsInstance(answer, dict)
         self.assertEqual((answer["error"], answer["outcome"]), (error, outcome), answer)
+
+    def assert_put_is_refused(self, driver, value: str, error: str) -> None:
+        def definite():
+            answer = driver.ask("put", key="refused", value=value)
+            self.assertEqual(answer["error"], error, answer)
+            return answer["outcome"] == "notApplied"
+
+        # On a busy machine, an attempt can time out. The outcome is then rightly unknown.
+        eventually(definite, what=f"{driver.name} knows that its put was refused")
 
     def test_tls_checks_the_node_and_presents_the_client_certificate(self) -> None:
         folder = self.cluster.folder / "certs"
@@ -62,7 +71,7 @@ class HTTP(DriverTest):
         for driver in self.drivers():
             for token in "wrong", self.cluster.monitor + "\n":
                 driver.connect(self.cluster, token=token)
-                self.assert_fails(driver.ask("put", key="a", value="1"), "denied")
+                self.assert_put_is_refused(driver, "1", "denied")
                 self.assert_fails(driver.ask("watch", prefix="a"), "denied")
 
     def test_a_write_that_reaches_no_node_is_not_applied(self) -> None:
@@ -82,7 +91,7 @@ class HTTP(DriverTest):
                 ([reply(200, "{}"), refusal(429, "overloaded"), refusal(403, "denied")], "denied", "unknown"),
                 ([b"", refusal(412, "conditionFailed")], "conditionFailed", "notApplied"),
             ]:
-                # On a busy machine, an attempt can time out. The outcome is then rightly unknown.
+                # A further timeout on a busy machine changes the outcome.
                 def attempt(driver=driver, fates=fates, expected=(error, outcome)) -> bool:
                     left = list(fates)
                     driver.connect(self.cluster, endpoints=[self.proxy(lambda _: left.pop(0) if left else None)])
@@ -97,9 +106,14 @@ class HTTP(DriverTest):
         clock = {"FAKETIME": "+1h", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
         for driver in self.drivers(LD_PRELOAD=library, **clock):
             key, answers = f"clock/{driver.name}", []
-            driver.connect(self.cluster, endpoints=[self.proxy(answers.append)])
-            # If the first attempt times out, its key must stay. The node then refuses this call.
-            eventually(lambda driver=driver, key=key: isinstance(driver.ask("put", key=key, value="1"), str), pause=1)
+            endpoints = [self.proxy(answers.append)]
+
+            def first_write(driver=driver, key=key, endpoints=endpoints) -> bool:
+                driver.connect(self.cluster, endpoints=endpoints)
+                return isinstance(driver.ask("put", key=key, value="1"), str)
+
+            # If the first attempt times out, its key must stay, and the call fails.
+            eventually(first_write, what=f"the first write of a client in {driver.name} succeeds", pause=1)
             self.assertEqual(driver.ask("add", key=key, amount=1), 2)
             self.assertIn(b"is ahead of the cluster", b"".join(answers))
 
@@ -114,12 +128,12 @@ class HTTP(DriverTest):
             self.assertTrue(driver.ask("scan", prefix="large/", reverse=True) == values[::-1])
             self.assertEqual(driver.ask("commit"), "done")
             for mebibytes in 5, 10:
-                self.assert_fails(driver.ask("put", key="large", value="x" * (mebibytes << 20)), "tooLarge")
+                self.assert_put_is_refused(driver, "x" * (mebibytes << 20), "tooLarge")
 
     def test_a_holder_learns_that_its_renewal_has_failed(self) -> None:
         for driver in self.drivers():
             driver.connect(self.cluster)
-            self.assertIsInstance(driver.ask("lock", key=f"lock/{driver.name}", leaseMs=1000, waitMs=60_000), str)
+            self.assertIsInstance(driver.ask("lock", key=f"lock/{driver.name}", leaseMs=1000, waitMs=PATIENCE * 1000), str)
             self.assertIsInstance(driver.ask("put", key=f"lock/{driver.name}", value="thief"), str)
             eventually(lambda driver=driver: driver.ask("isHeld") is False, what="the holder notices the loss")
             self.assert_fails(driver.ask("end"), "lockLost", "unknown")
@@ -127,14 +141,14 @@ class HTTP(DriverTest):
     def test_a_forked_python_process_has_its_own_connections(self) -> None:
         program = """if True:
             import os, sys, tenon
-            keys = tenon.Client(sys.argv[1:2], token=sys.argv[2], timeout=120).keyspace("default")
+            keys = tenon.Client(sys.argv[1:2], token=sys.argv[2], timeout=int(sys.argv[3])).keyspace("default")
             keys.put("fork", "the connection exists")
             child = os.fork()
             for number in map(str, range(100)):
                 keys.put(f"fork/{child}", number)
                 assert keys.get(f"fork/{child}").text == number
             sys.exit(child and os.wait()[1] != 0)"""
-        run(sys.executable, "-c", program, self.cluster.origins["n1"], self.cluster.admin, cwd=SOURCES["Python"])
+        run(sys.executable, "-c", program, self.cluster.origins["n1"], self.cluster.admin, PATIENCE, cwd=SOURCES["Python"])
 
     def test_another_thread_can_close_a_waiting_watch(self) -> None:
         for driver in self.drivers():
