@@ -100,6 +100,37 @@ func withKeys(_ body: (Keyspace) async throws -> Void) async throws {
         }
     }
 
+    @Test func `an addition fails on the value that earlier steps leave`() async throws {
+        try await withKeys { keys in
+            try await keys.put("n", "5")
+            let debit = TransactionStep.add(-1, to: "n", within: 0...9)
+            let cleared = await failure {
+                try await keys.apply(then: [.deleteRange(from: "n", to: "o"), debit])
+            }
+            #expect(cleared?.failedKey == "n")
+        }
+    }
+
+    @Test func `a closure with thousands of reads can add, and names a failed addition`()
+        async throws
+    {
+        try await withKeys { keys in
+            let names = (0..<2_100).map { "k\($0)" }
+            func add(_ amount: Int64) async throws {
+                try await keys.transaction { tx in
+                    _ = try await tx.getMany(names)
+                    tx.add(amount, to: "sum", within: 0...1)
+                }
+            }
+            try await add(1)
+            #expect(await failure { try await add(1) }?.failedKey == "sum")
+            let large = await failure {
+                try await keys.apply(if: names.map { .key($0, .present) }, then: [.delete("a")])
+            }
+            #expect(large?.kind == .conditionFailed)
+        }
+    }
+
     @Test func `a transaction under a business key runs once, and keeps its result`() async throws {
         try await withKeys { keys in
             @Sendable func pay(_ amount: Int64, result: Int) async throws -> Int {

@@ -43,7 +43,9 @@ extension Keyspace {
     /// Their tablets can be read at this version for a whole retention.
     func newestVersion(in ranges: [KeyInterval], _ deadline: Instant) async throws -> Version {
         let holdsHistory = try await !canWaiveHistory(deadline)
-        let versions = try await ranges.map(width: Keyspace.tabletsAskedAtOnce) { range in
+        // Each probe returns a value. With a bound for the bytes, a tablet sends one at a time.
+        let width = readBytesMax == .max ? Keyspace.tabletsAskedAtOnce : 1
+        let versions = try await ranges.map(width: width) { range in
             try Keyspace.check(from: range.lower, to: range.upper)
             var probe = ScanRequest(from: range.lower, to: range.upper, limit: 1)
             probe.holdsHistory = holdsHistory
@@ -120,6 +122,7 @@ extension Keyspace {
         (request.from, request.to) = tablet.part(from: scan.from, to: scan.to)
         let answer = try await perform(
             .ask(.scan(request)), .part(tablet.id, tablet.generation), deadline: deadline)
+        context?.claim?.release(tablet.id)
         guard case .page(_, _, let point) = answer else { throw answer.unexpectedAnswer }
         return point.version
     }

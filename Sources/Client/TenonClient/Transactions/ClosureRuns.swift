@@ -85,7 +85,7 @@ struct ClosureRuns {
         transaction.then = writes
         let added = writes.isEmpty ? [] : view.addedKeys
         // After a failure, the current versions tell a changed value from a failed addition.
-        let readsConditions = !added.isEmpty && transaction.scanned.isEmpty
+        let readsConditions = !added.isEmpty && transaction.scanned.isEmpty && view.isSmall
         if readsConditions { transaction.else = transaction.conditions.map { .get(key: $0.key) } }
         let result = try await send(transaction)
         if result.succeeded { return .committed(writes.isEmpty ? nil : result.version) }
@@ -109,7 +109,9 @@ struct ClosureRuns {
         var transaction = view.premise
         transaction.then = keys.map { .get(key: $0) }
         let values = try await send(transaction).results.map(\.storedValue)
-        return zip(keys, values).first(where: view.additionFails)?.0
+        guard values.count == keys.count else { return nil }
+        transaction.then = view.writes
+        return transaction.failedAddition(on: Dictionary(uniqueKeysWithValues: zip(keys, values)))
     }
 
     /// Sends a transaction, unless its outcome would be unknown from the start.

@@ -22,7 +22,17 @@ extension Keyspace {
         let transaction = Transaction(conditions: conditions, then: steps.map(\.operation))
         var result = try await run(transaction, deadline)
         if result.succeeded { return result }
-        result = try await run(transaction.explaining, deadline)
+        do {
+            result = try await run(transaction.explaining, deadline)
+        } catch {
+            guard error.outcome == .notApplied, [.tooLarge, .invalid].contains(error.kind) else {
+                throw error
+            }
+            throw TenonError(
+                .conditionFailed, .notApplied,
+                "a condition or an addition has failed, among too many keys to name it",
+                at: result.at)
+        }
         if result.succeeded { return result }
         let cause = transaction.cause(of: result)
         throw TenonError(
@@ -59,16 +69,41 @@ extension Transaction {
     ///
     /// - Parameter result: a failure of ``explaining``.
     package func cause(of result: TransactionResult) -> FailureCause? {
-        var view = TransactionView()
-        for step in then { view.write(step) }
-        for (place, (key, read)) in zip(decisiveKeys, result.results).enumerated() {
-            let (value, isCondition) = (read.storedValue, place < conditions.count)
-            let fails =
-                isCondition
-                ? !conditions[place].condition.holds(of: value)
-                : view.additionFails(to: key, on: value)
-            guard fails else { continue }
-            return FailureCause(key: key, current: value?.compacted(), isCondition: isCondition)
+        let values = result.results.map { $0.storedValue?.compacted() }
+        if let (item, value) = zip(conditions, values).first(where: { !$0.condition.holds(of: $1) })
+        {
+            return FailureCause(key: item.key, current: value, isCondition: true)
+        }
+        let stored = Dictionary(zip(decisiveKeys, values)) { first, _ in first }
+        return failedAddition(on: stored).map {
+            FailureCause(key: $0, current: stored[$0] ?? nil, isCondition: false)
+        }
+    }
+
+    /// Returns the key of the first addition of `then` that fails on the `stored` values.
+    ///
+    /// - Parameter stored: the values of all added keys before the transaction.
+    func failedAddition(on stored: [Bytes: StoredValue?]) -> Bytes? {
+        var values = stored
+        func write(_ key: Bytes, _ bytes: Bytes?, if condition: Condition = .none) {
+            guard let old = values[key], condition.holds(of: old) else { return }
+            values[key] = .some(bytes.map { StoredValue(bytes: $0, version: .zero) })
+        }
+        for step in then {
+            switch step {
+            case .put(let key, let value, let condition): write(key, value, if: condition)
+            case .putExpiring(let key, let value, _): write(key, value)
+            case .delete(let key, let condition): write(key, nil, if: condition)
+            case .deleteRange(let from, let to):
+                let range = KeyInterval(lower: from, upper: to)
+                for key in stored.keys where range.contains(key) { write(key, nil) }
+            case .add(let addition):
+                guard let sum = addition.sum(with: values[addition.key] ?? nil) else {
+                    return addition.key
+                }
+                write(addition.key, sum)
+            default: break
+            }
         }
         return nil
     }

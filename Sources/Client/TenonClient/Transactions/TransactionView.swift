@@ -31,6 +31,13 @@ struct TransactionView {
         return Transaction(conditions: conditions, scanned: scanned, then: [])
     }
 
+    /// Whether a commit has space to read all read keys again.
+    var isSmall: Bool {
+        reads.count <= 64
+            && reads.reduce(0) { $0 + $1.key.count + ($1.value?.bytes.count ?? 0) } <= 64 << 10
+            && writes.count <= Limits.transactionOperationsMax - 2 * reads.count
+    }
+
     /// The keys of the additions, in order.
     var addedKeys: [Bytes] {
         Set(writes.compactMap { if case .add = $0 { $0.key } else { nil } }).sorted()
@@ -46,11 +53,18 @@ struct TransactionView {
     }
 
     /// Returns the value of a known key, with the effect of the writes so far.
-    func value(of key: Bytes) -> StoredValue? { replay(key, on: reads[key] ?? nil).value }
-
-    /// Whether an addition fails if `key` has the value `stored` before the transaction.
-    func additionFails(to key: Bytes, on stored: StoredValue?) -> Bool {
-        replay(key, on: stored).hasFailed
+    /// A failed addition leaves the value unchanged.
+    func value(of key: Bytes) -> StoredValue? {
+        (writesOfKey[key] ?? []).reduce(reads[key] ?? nil) { current, write in
+            switch write {
+            case .put(_, let value, _), .putExpiring(_, let value, _):
+                StoredValue(bytes: value, version: .zero)
+            case .add(let addition):
+                addition.sum(with: current).map { StoredValue(bytes: $0, version: .zero) }
+                    ?? current
+            default: nil
+            }
+        }
     }
 
     /// Returns the values of keys like ``value(of:)``.
@@ -117,24 +131,5 @@ struct TransactionView {
                     + "\(TransactionView.scannedBytesMax >> 20) MiB: pass a limit, or scan outside "
                     + "of the transaction at the version of holdNewestVersion")
         }
-    }
-
-    /// Applies the writes of a key to `stored`. A failed addition leaves the value unchanged.
-    private func replay(_ key: Bytes, on stored: StoredValue?)
-        -> (value: StoredValue?, hasFailed: Bool)
-    {
-        var (current, hasFailed) = (stored, false)
-        for write in writesOfKey[key] ?? [] {
-            switch write {
-            case .put(_, let value, _), .putExpiring(_, let value, _):
-                current = StoredValue(bytes: value, version: .zero)
-            case .add(let addition):
-                let sum = addition.sum(with: current)
-                current = sum.map { StoredValue(bytes: $0, version: .zero) } ?? current
-                hasFailed = hasFailed || sum == nil
-            default: current = nil
-            }
-        }
-        return (current, hasFailed)
     }
 }
