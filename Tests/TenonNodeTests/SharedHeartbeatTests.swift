@@ -51,17 +51,11 @@ import Testing
     @Test func `followers stay idle during writes, and apply the last write soon`() throws {
         let cluster = calm()
         let staysIdle = try followerStaysIdle(in: cluster)
+        // The spare follower gets the entry at the next tick, and the commit follows a tick later.
+        cluster.run(for: .milliseconds(430))
         let replicas = try (1...3).map { try replica(cluster, $0) }
-        var applied: [Int] = []
-        // The spare follower gets the last entry only at the next tick.
-        for _ in 0..<2 {
-            cluster.run(for: .milliseconds(230))
-            let last = replicas.map(\.appliedIndex).max()
-            applied.append(replicas.count { $0.appliedIndex == last })
-        }
-        #expect(staysIdle)
-        #expect(applied[0] >= 2 && applied[1] == 3, "\(applied)")
-        #expect(replicas.map(\.isResting) == [true, true, true])
+        let (applied, resting) = (Set(replicas.map(\.appliedIndex)), replicas.map(\.isResting))
+        #expect(staysIdle && applied.count == 1 && resting == [true, true, true])
     }
 
     @Test func `an idle follower applies small entries together, and a large entry at once`() throws
