@@ -106,6 +106,10 @@ import Testing
                         throw CancellationError()
                     }
                 }
+                // The event loop can still be in the task that has answered the stop.
+                for _ in 0..<60_000 where nodes != nil {
+                    try await Task.sleep(for: .milliseconds(10))
+                }
                 #expect(nodes == nil)
             }
             #expect(loops[0] === loops[1])

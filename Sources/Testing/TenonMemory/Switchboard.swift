@@ -181,7 +181,8 @@ final class Switchboard {
         let pause = max(cluster.nextEventAt?.since(cluster.now) ?? .seconds(1), .milliseconds(1))
         timer = eventLoop.assumeIsolated().scheduleTask(in: .nanoseconds(Int64(pause.nanoseconds)))
         {
-            self.turn {}
+            // A timer that is already due runs in spite of its cancellation.
+            if self.timer != nil { self.turn {} }
         }
     }
 }
