@@ -101,6 +101,20 @@ struct MixedModelTests {
         #expect(problems == ["a write has happened in part"])
     }
 
+    @Test mutating func `an append has one key, with the version of its write`() {
+        func key(_ time: UInt64, _ tieBreaker: UInt32 = 7) -> Bytes {
+            AppendedKey(prefix: "e", tieBreaker: tieBreaker).completed(at: at(time))
+        }
+        history.writes.append(
+            .init(steps: [.append("1", to: "e")], outcome: .applied(at(40)), ticks: 5...6))
+        report(40, put(key(40), "1"))
+        #expect(problems == [])
+        report(40, put(key(40), "1"), put(key(40, 8), "1"))
+        #expect(problems == ["a value comes from no accepted write"])
+        report(40, put(key(39), "1"))
+        #expect(problems.contains("an acknowledged write is lost"))
+    }
+
     @Test mutating func `writes keep their order in real time`() {
         history.writes.append(
             .init(steps: [.put("c", "x")], outcome: .applied(at(5)), ticks: 3...4))

@@ -63,6 +63,8 @@ struct MixedCalls: Sendable {
         case .put(let key, let value, let span?):
             .putExpiring(key: key, value: value, lifetime: span)
         case .add(let amount, let key): .add(Addition(key: key, amount: amount))
+        case .append(let value, let prefix):
+            .append(AppendedKey(prefix: prefix, tieBreaker: 0), value: value)
         case .deleteRange(let keys): .deleteRange(from: keys.lower, to: keys.upper)
         }
     }

@@ -9,6 +9,8 @@ struct MixedHistory: Sendable {
     enum Step: Sendable {
         case put(Bytes, Bytes, lifetime: TimeSpan? = nil)
         case add(Int64, to: Bytes)
+        /// Only a watch or a read shows the key of an append.
+        case append(Bytes, to: Bytes)
         case deleteRange(KeyInterval)
     }
 
@@ -81,7 +83,7 @@ struct MixedHistory: Sendable {
         for step in writes.flatMap(\.steps) {
             switch step {
             case .put(let key, _, _), .add(_, let key): keys.insert(key)
-            case .deleteRange: continue
+            case .append, .deleteRange: continue
             }
         }
         for case .put(let key, _) in (orderedEvents + resumedEvents).flatMap(\.changes) {

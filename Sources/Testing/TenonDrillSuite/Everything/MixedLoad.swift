@@ -94,10 +94,13 @@ struct MixedLoad: Sendable {
         ]
     }
 
-    /// Returns steps that delete a range of items, and then put items inside and outside the range.
+    /// Returns steps that delete a range of items, and then append and put items inside and outside
+    /// the range. No deletion reaches the last number, so nothing is appended there.
     private func refill(_ random: inout SeededGenerator) -> [MixedHistory.Step] {
         let numbers = (0..<MixedKeys.count).shuffled(using: &random).prefix(5)
-        return [.deleteRange(items(&random))] + numbers.map { calls.newPut(MixedKeys.item[$0]) }
+        let list = MixedKeys.item[Int.random(in: 0..<MixedKeys.count - 1, using: &random), "/"]
+        return [.deleteRange(items(&random)), .append(Bytes("\(journal.nextTick())"), to: list)]
+            + numbers.map { calls.newPut(MixedKeys.item[$0]) }
     }
 
     private func items(_ random: inout SeededGenerator) -> KeyInterval {

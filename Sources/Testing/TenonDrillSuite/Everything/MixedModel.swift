@@ -104,6 +104,13 @@ struct MixedModel {
         let changes = write.steps.map { step -> Change in
             switch step {
             case .put(let key, let value, _): return .put(key: key, value: value)
+            case .append(let value, let prefix):
+                let key = keys.first {
+                    AppendedKey(completedAs: $0)?.prefix == prefix
+                        && AppendedKey.version(of: $0) == version
+                        && self[$0][version].value == value
+                }
+                return .put(key: key ?? prefix, value: value)
             case .deleteRange(let range): return .deleteRange(from: range.lower, to: range.upper)
             case .add(let amount, let key):
                 let before = Int64(self[key][version.previous].value?.text ?? "") ?? 0
