@@ -28,7 +28,7 @@ import java.util.regex.Pattern;
 /**
  * Runs the commands of conductor.py with the Java library. scenarios.txt describes them.
  *
- * <p>The driver is in the library's package only to borrow its JSON.
+ * <p>The driver is in the library's package to borrow its JSON, and to age its connections.
  */
 final class Driver {
   /** The error of an application. */
@@ -67,6 +67,8 @@ final class Driver {
         answer = scope.run(command);
       } catch (Thrown thrown) {
         answer = "thrown";
+      } catch (InterruptedException interrupt) {
+        answer = "interrupted";
       } catch (TenonException error) {
         answer = new Json().with("error", camel(error.kind())).with("outcome", camel(error.outcome()))
             .with("failedKey", shown(error.failedKey())).with("current", shown(error.current()))
@@ -98,6 +100,7 @@ final class Driver {
       case "transaction" -> keys.transaction(Driver::work);
       case "once" -> keys.once(key, command.fields().get("request"), null, Driver::work);
       case "snapshot", "watch", "lock" -> open(keys, command);
+      case "idle" -> idle(keys.calls.transport(), command.number("ms"));
       case "transfers" -> transfers(keys, command);
       default -> read(keys, command);
     };
@@ -115,11 +118,21 @@ final class Driver {
       try (Lock lock = keys.lock(data(command, "key"), duration(command, "leaseMs"), duration(command, "waitMs"))) {
         serve("" + lock.token(), inner -> switch (inner.text("op")) {
           case "guarded" -> guarded(keys, lock, inner);
+          case "transaction" -> keys.transaction(tx -> {
+            if (inner.is("guarded")) tx.require(lock);
+            return work(tx);
+          });
           case "isHeld" -> lock.isHeld();
           default -> run(keys, inner);
         });
       }
     }
+    return "closed";
+  }
+
+  /** Ages the idle connections, because a JVM cannot sleep on a faked monotonic clock. */
+  private static String idle(Transport transport, long millis) {
+    for (var node : transport.nodes) node.idle().forEach(connection -> connection.idleSince -= millis);
     return "closed";
   }
 
@@ -167,6 +180,7 @@ final class Driver {
       }
       return null;
     });
+    if (end != null && end.is("interrupt")) throw new InterruptedException();
     if (end == null || !end.text("op").equals("commit")) throw new Thrown();
     return end.has("result") ? end.text("result") : "done";
   }

@@ -101,7 +101,7 @@ class Performance:
 
     def __init__(self, cluster, driver: Driver, other: Driver, leader: str | None = None) -> None:
         self._cluster, self._driver, self._other, self._leader = cluster, driver, other, leader
-        self._values: dict[str, str] = {}
+        self._values: dict[str, str | list[str]] = {}
         self._repair = contextlib.ExitStack()
 
     def play(self, scenario: Scenario) -> None:
@@ -135,6 +135,13 @@ class Performance:
         if str(expected).startswith(">$"):
             return isinstance(answer, str) and int(answer) > int(self._values[expected[1:]])
         return json.dumps(answer) == json.dumps(expected)
+
+    def _do_fill(self, prefix: str, count: int) -> None:
+        keys = self._values["$filled"] = [f"{prefix}{number}" for number in range(count)]
+        self._follow("other transaction")
+        for key in keys:
+            self._other.ask("put", key=key, value="")
+        self._follow('other commit -> "done"')
 
     def _do_kill(self) -> None:
         self._cluster.control("kill", self._leader)

@@ -4,8 +4,10 @@ import base64
 import concurrent.futures
 import json
 import random
+import signal
 import sys
 import threading
+import time
 import uuid
 
 import tenon
@@ -26,6 +28,8 @@ def serve(first, run):
             answer = run(command)
         except Thrown:
             answer = "thrown"
+        except KeyboardInterrupt:
+            answer = "interrupted"
         except tenon.TenonError as error:
             kind, current = type(error).__name__, getattr(error, "current", None)
             answer = {
@@ -107,8 +111,12 @@ def keys_of(command):
     return tenon.Range.prefix(data(command["prefix"]))
 
 
-def work(tx):
+def work(tx, lock=None):
+    if lock:
+        tx.require(lock)
     end = serve("run", lambda command: access(tx, command))
+    if end and end.get("interrupt"):
+        raise KeyboardInterrupt
     if end is None or end["op"] != "commit":
         raise Thrown
     return end.get("result", "done")
@@ -132,7 +140,7 @@ def run(keys, command, lock=None, watch=None):
             # Unlike ==, the text tells 0 from False, 0.0 and -0.0.
             return repr(tenon.unpack(base64.b64decode(command["base64"]))) == repr(key)
         case "transaction":
-            return keys.transaction(work)
+            return keys.transaction(lambda tx: work(tx, lock if command.get("guarded") else None))
         case "once":
             return keys.once(key, command["request"], work)
         case "snapshot":
@@ -144,11 +152,16 @@ def run(keys, command, lock=None, watch=None):
         case "next":
             if "closeAfterMs" in command:
                 threading.Timer(command["closeAfterMs"] / 1000, watch.close).start()
+            if "signalAfterMs" in command:
+                signal.signal(signal.SIGALRM, lambda *_: watch.close())
+                signal.setitimer(signal.ITIMER_REAL, command["signalAfterMs"] / 1000)
             event = next(watch, None)
             return event and {"changes": shown(event.changes), "position": event.position}
         case "lock":
             with keys.lock(key, **options(command)) as held:
                 serve(str(held.token), lambda inner: run(keys, inner, lock=held))
+        case "idle":
+            time.monotonic = lambda before=time.monotonic: before() + command["ms"] / 1000
         case "isHeld":
             return lock.is_held
         case "guarded":

@@ -13,10 +13,13 @@ class Proxy:
 
     `fate` gets the first bytes of each answer and of each change of a watch. It returns None to pass
     them on, or the last bytes that the client receives on this connection.
+    `requests` collects the bytes of all clients.
     """
 
     def __init__(self, node: tuple[str, int], fate: Callable[[bytes], bytes | None], tls=None, host: str = "127.0.0.1") -> None:
         self._node, self._fate, self._tls = node, fate, tls
+        self.requests = bytearray()
+        self._clients: list[socket.socket] = []
         self._listener = socket.create_server((host, 0))
         self.url = f"{'https' if tls else 'http'}://{host}:{self._listener.getsockname()[1]}"
         threading.Thread(target=self._accept, daemon=True).start()
@@ -24,6 +27,12 @@ class Proxy:
     def close(self) -> None:
         self._listener.shutdown(socket.SHUT_RDWR)
         self._listener.close()
+
+    def hang_up(self) -> None:
+        """Ends the present connections, as a node does with idle connections."""
+        while self._clients:
+            with contextlib.suppress(OSError):
+                self._clients.pop().shutdown(socket.SHUT_RDWR)
 
     def _accept(self) -> None:
         with contextlib.suppress(OSError):
@@ -35,6 +44,7 @@ class Proxy:
             for end in plain, node:
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             with self._tls.wrap_socket(plain, server_side=True) if self._tls else plain as client:
+                self._clients.append(client)
                 self._copy(client, node)
 
     def _copy(self, client: socket.socket, node: socket.socket) -> None:
@@ -46,6 +56,8 @@ class Proxy:
                 if begins and (last := self._fate(piece)) is not None:
                     client.sendall(last)
                     return
+                if source is client:
+                    self.requests += piece
                 (client if source is node else node).sendall(piece)
 
 

@@ -1,30 +1,61 @@
 """The parts that only the libraries over HTTP have: TLS, tokens, clocks and proxies."""
 
 import contextlib
+import email.utils
 import glob
 import json
+import re
 import ssl
 import sys
+import threading
+import time
 
 from commands import PATIENCE, eventually, free_port, run
-from conductor import SOURCES, DriverTest
+from conductor import SOURCES, DriverTest, Performance, Scenario
 from proxy import Proxy
 
 
-def reply(status: int, body: str) -> bytes:
-    return f"HTTP/1.1 {status} Error\r\nConnection: close\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+def reply(status: int, body: str, headers: str = "") -> bytes:
+    return f"HTTP/1.1 {status} Error\r\nConnection: close\r\n{headers}Content-Length: {len(body)}\r\n\r\n{body}".encode()
 
 
-def refusal(status: int, error: str) -> bytes:
-    return reply(status, json.dumps({"ok": False, "error": error, "outcome": "notApplied", "message": "made up"}))
+def refusal(status: int, error: str, headers: str = "") -> bytes:
+    return reply(status, json.dumps({"ok": False, "error": error, "outcome": "notApplied", "message": "made up"}), headers)
 
 
 class HTTP(DriverTest):
-    def drivers(self, **environment: str):
-        return [self.start(name, **environment) for name in SOURCES]
+    def drivers(self):
+        return [self.start(name) for name in SOURCES]
 
-    def proxy(self, fate, tls=None) -> str:
-        return self.enterContext(contextlib.closing(Proxy(self.cluster.address("n1"), fate, tls))).url
+    def proxy(self, fate=lambda _: None, tls=None) -> Proxy:
+        return self.enterContext(contextlib.closing(Proxy(self.cluster.address("n1"), fate, tls)))
+
+    def play(self, lines: str) -> None:
+        """Plays a scenario that the driver of Swift has no commands for."""
+        drivers = self.drivers()
+        for driver in drivers:
+            driver.connect(self.cluster)
+        for driver, other in drivers, drivers[::-1]:
+            with self.subTest(driver.name):
+                Performance(self.cluster, driver, other).play(Scenario("", [], list(map(str.strip, lines.strip().splitlines()))))
+
+    def assert_put_ends(self, driver, fates: list, error: str, outcome: str) -> list[bytes]:
+        """Answers the attempts of a put with `fates`, which are bytes or return bytes. Returns the idempotency keys."""
+
+        def attempt():
+            left = list(fates)
+
+            def next_fate(_: bytes) -> bytes | None:
+                fate = left.pop(0) if left else None
+                return fate() if callable(fate) else fate
+
+            proxy = self.proxy(next_fate)
+            driver.connect(self.cluster, endpoints=[proxy.url])
+            self.assert_fails(driver.ask("put", key="doubt", value="1"), error, outcome)
+            return not left and re.findall(rb"Idempotency-Key: (\S+)", bytes(proxy.requests))
+
+        # A further timeout on a busy machine changes the outcome.
+        return eventually(attempt, what=f"{driver.name} reports {error}, {outcome}", despite=(AssertionError,), pause=1)
 
     def assert_fails(self, answer, error: str, outcome: str = "notApplied") -> None:
         self.assertIsInstance(answer, dict)
@@ -48,7 +79,7 @@ class HTTP(DriverTest):
         demanding = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=files["ca"])
         demanding.verify_mode = ssl.CERT_REQUIRED
         demanding.load_cert_chain(folder / "n1/node.pem", folder / "n1/node.key")
-        front = self.proxy(lambda _: None, demanding)
+        front = self.proxy(tls=demanding).url
         for driver in self.drivers():
             key = f"tls/{driver.name}"
             for count, (endpoints, given) in enumerate([(nodes, files), (nodes, {"ca": files["ca"]}), ([front], files)], 1):
@@ -91,22 +122,59 @@ class HTTP(DriverTest):
                 ([reply(200, "{}"), refusal(429, "overloaded"), refusal(403, "denied")], "denied", "unknown"),
                 ([b"", refusal(412, "conditionFailed")], "conditionFailed", "notApplied"),
             ]:
-                # A further timeout on a busy machine changes the outcome.
-                def attempt(driver=driver, fates=fates, expected=(error, outcome)) -> bool:
-                    left = list(fates)
-                    driver.connect(self.cluster, endpoints=[self.proxy(lambda _: left.pop(0) if left else None)])
-                    answer = driver.ask("put", key="doubt", value="1")
-                    self.assert_fails(answer, *expected)
-                    return not left
+                self.assert_put_ends(driver, fates, error, outcome)
 
-                eventually(attempt, what=f"{driver.name} reports {error}, {outcome}", despite=(AssertionError,), pause=1)
+    def test_a_proxy_can_send_an_answer_in_chunks(self) -> None:
+        body = '{"ok":true,"items":[{"found":true,"value":"é","version":"1"}]}'.encode()
+        chunks = b"".join(b"1;name\r\n%c\r\n" % byte for byte in body) + b"0\r\nTrailer: 1\r\n\r\n"
+        proxy = self.proxy(lambda _: b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" + chunks)
+        for driver in self.drivers():
+            driver.connect(self.cluster, endpoints=[proxy.url])
+            self.assertEqual(driver.ask("get", key="a"), "é")
+
+    def test_a_key_that_is_ahead_is_renewed_once_and_only_without_doubt(self) -> None:
+        def invalid(lead: int):
+            """Returns a refusal by a node whose clock is `lead` to `lead` + 0.5 seconds behind."""
+
+            def answer() -> bytes:
+                now = eventually(lambda: (now := time.time()) % 1 < 0.5 and now)
+                return refusal(422, "invalid", f"Date: {email.utils.formatdate(now - lead, usegmt=True)}\r\n")
+
+            return answer
+
+        for driver in self.drivers():
+            with self.subTest(driver.name):
+                for fates, error, outcome, keys in [
+                    ([invalid(1), refusal(507, "diskFull")], "diskFull", "notApplied", 2),
+                    ([invalid(600), invalid(1200)], "invalid", "notApplied", 2),
+                    ([invalid(-600)], "invalid", "notApplied", 1),
+                    ([b"", invalid(600)], "invalid", "unknown", 1),
+                ]:
+                    self.assertEqual(len(set(self.assert_put_ends(driver, fates, error, outcome))), keys)
+
+    def test_a_connection_that_the_node_has_closed_as_idle_leaves_no_doubt(self) -> None:
+        proxy = self.proxy()
+
+        def is_definite(driver) -> bool:
+            driver.connect(self.cluster, endpoints=[proxy.url])
+            self.assertIsNone(driver.ask("get", key="absent"))
+            proxy.hang_up()
+            driver.ask("idle", ms=100_000)
+            answer = driver.ask("put", key="a", value="1", expiresInMs=0)
+            return (answer["error"], answer["outcome"]) == ("invalid", "notApplied")
+
+        for driver in self.drivers():
+            with self.subTest(driver.name):
+                eventually(lambda driver=driver: is_definite(driver), what="the refusal is definite", pause=1)
 
     def test_a_clock_that_is_an_hour_ahead_stops_no_write(self) -> None:
         (library,) = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-        clock = {"FAKETIME": "+1h", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
-        for driver in self.drivers(LD_PRELOAD=library, **clock):
+        clock = {"LD_PRELOAD": library, "FAKETIME": "+1h", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
+        # With libfaketime, Python can sleep only on a faked monotonic clock, and Java only on the real one.
+        for name, is_real in ("Python", "0"), ("Java", "1"):
+            driver = self.start(name, FAKETIME_DONT_FAKE_MONOTONIC=is_real, **clock)
             key, answers = f"clock/{driver.name}", []
-            endpoints = [self.proxy(answers.append)]
+            endpoints = [self.proxy(answers.append).url]
 
             def first_write(driver=driver, key=key, endpoints=endpoints) -> bool:
                 driver.connect(self.cluster, endpoints=endpoints)
@@ -130,6 +198,53 @@ class HTTP(DriverTest):
             for mebibytes in 5, 10:
                 self.assert_put_is_refused(driver, "x" * (mebibytes << 20), "tooLarge")
 
+    def test_a_large_closure_tells_a_conflict_from_a_lost_lock(self) -> None:
+        self.play("""
+            fill {"prefix":"many/","count":2100}
+            lock {"key":"lock","leaseMs":600000,"waitMs":0}
+              transaction {"guarded":true} -> "run"
+                scan {"prefix":"many/"}
+                other put {"key":"many/0","value":"changed"}
+                put {"key":"a","value":"1"}
+              commit -> "run"
+                scan {"prefix":"many/"}
+                other put {"key":"lock","value":"thief"}
+                add {"key":"a","amount":1,"max":0}
+              commit -> {"error":"lockLost","outcome":"notApplied","failedKey":"lock"}
+            end -> "closed"
+        """)
+
+    def test_an_interrupt_ends_a_closure_whose_reads_are_outdated(self) -> None:
+        self.play("""
+            transaction -> "run"
+              getMany {"keys":["a","z"]} -> [null,null]
+              other put {"key":"a","value":"1"}
+            throw {"interrupt":true} -> "interrupted"
+        """)
+
+    def test_a_short_lease_outlasts_a_silent_node(self) -> None:
+        def outlasts(driver) -> bool:
+            is_over = threading.Event()
+
+            def withhold_renewals(_: bytes) -> None:
+                if b"PUT " in first.requests:
+                    is_over.wait()
+
+            first, second = self.proxy(withhold_renewals), self.proxy()
+            driver.connect(self.cluster, endpoints=[first.url, second.url])
+            self.assertIsInstance(driver.ask("lock", key=f"short/{driver.name}", leaseMs=2000, waitMs=PATIENCE * 1000), str)
+            eventually(lambda: second.requests.count(b"PUT ") >= 3 or not driver.ask("isHeld"))
+            is_over.set()
+            limits = re.findall(rb"PUT \S+timeoutMs=(\d+)", bytes(first.requests + second.requests))
+            is_held = driver.ask("end") == "closed"
+            self.assertLessEqual(max(map(int, limits), default=0), 2000 / 5)
+            return is_held
+
+        for driver in self.drivers():
+            with self.subTest(driver.name):
+                # A busy machine can cost a lease. The next attempt takes a new lock.
+                eventually(lambda driver=driver: outlasts(driver), what="the second node renews the lock")
+
     def test_a_holder_learns_that_its_renewal_has_failed(self) -> None:
         for driver in self.drivers():
             driver.connect(self.cluster)
@@ -149,6 +264,13 @@ class HTTP(DriverTest):
                 assert keys.get(f"fork/{child}").text == number
             sys.exit(child and os.wait()[1] != 0)"""
         run(sys.executable, "-c", program, self.cluster.origins["n1"], self.cluster.admin, PATIENCE, cwd=SOURCES["Python"])
+
+    def test_a_signal_handler_can_close_a_waiting_python_watch(self) -> None:
+        driver = self.start("Python")
+        driver.connect(self.cluster)
+        self.assertEqual(driver.ask("watch", prefix="quiet/"), "open")
+        self.assertIsNone(driver.ask("next", signalAfterMs=100))
+        self.assertEqual(driver.ask("end"), "closed")
 
     def test_another_thread_can_close_a_waiting_watch(self) -> None:
         for driver in self.drivers():

@@ -21,9 +21,9 @@ from ._values import (
     condition_json,
     merged,
     range_json,
+    step_json,
     to_base64,
     to_bytes,
-    write_json,
 )
 from ._watch import Watch
 
@@ -39,12 +39,11 @@ class Keyspace(Reader):
 
     def put(self, key: Data, value: Data, *, when: Condition | None = None, expires_in: float | None = None) -> int:
         """Sets a value, and returns its version. Raises `ConditionFailed` unless `when` holds."""
-        request = write_json("put", key, expires_in, value64=to_base64(value))
-        return int(self._write(key, request, when)["version"])
+        return int(self._write(step_json("put", key, expires_in, value64=to_base64(value)), when)["version"])
 
     def delete(self, key: Data, *, when: Condition | None = None) -> bool:
         """Deletes a key, and returns whether it had a value."""
-        return bool(self._write(key, write_json("delete", key), when)["found"])
+        return bool(self._write(step_json("delete", key), when)["found"])
 
     def add(
         self, key: Data, amount: int, *, minimum: int = INT_MIN, maximum: int = INT_MAX, expires_in: float | None = None
@@ -53,8 +52,8 @@ class Keyspace(Reader):
 
         Raises `ConditionFailed` if the value is no number, or if the sum would leave its bounds.
         """
-        request = write_json("add", key, expires_in, amount=amount, min=minimum, max=maximum)
-        return int(self._write(key, request)["value"])
+        request = step_json("add", key, expires_in, amount=amount, min=minimum, max=maximum)
+        return int(self._write(request)["value"])
 
     def delete_range(self, keys: Range) -> None:
         """Deletes all keys of a range. Each tablet deletes its part at an instant of its own."""
@@ -102,9 +101,9 @@ class Keyspace(Reader):
         """
         return Lock(self._calls, to_bytes(key), lease, wait)
 
-    def _write(self, key: Data, request: Json, when: Condition | None = None) -> Json:
+    def _write(self, request: Json, when: Condition | None = None) -> Json:
         condition = {} if when is None else {"if": condition_json(when)}
-        return self._calls.run(request | condition, is_write=True, key=to_bytes(key))
+        return self._calls.run(request | condition, is_write=True)
 
 
 class Client:

@@ -19,11 +19,19 @@ class Outcome(enum.StrEnum):
 class TenonError(Exception):
     """A failed call. The subclass names the cause, and `outcome` the effect on the data."""
 
-    def __init__(self, message: str, outcome: Outcome = Outcome.NOT_APPLIED) -> None:
+    def __init__(
+        self,
+        message: str,
+        outcome: Outcome = Outcome.NOT_APPLIED,
+        failed_key: bytes | None = None,
+        current: "Item | None" = None,
+    ) -> None:
         super().__init__(message)
         self.outcome = outcome
-        self.failed_key: bytes | None = None
+        self.failed_key = failed_key
         """The key whose condition, bound, lock or receipt has stopped the write."""
+        self.current = current
+        """After `ConditionFailed`, the content of `failed_key`; None if the key had no value."""
 
     def __str__(self) -> str:
         is_unknown = self.outcome is Outcome.UNKNOWN
@@ -32,9 +40,6 @@ class TenonError(Exception):
 
 class ConditionFailed(TenonError):
     """A condition did not hold, or an addition would leave its bounds."""
-
-    current: "Item | None" = None
-    """The content of `failed_key` at that time; None if the key had no value."""
 
 
 class Unavailable(TenonError):

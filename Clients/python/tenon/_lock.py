@@ -85,7 +85,8 @@ class Lock:
 
     def _renew(self) -> None:
         query = {"holder": self.holder, "leaseMs": milliseconds(self._lease)}
-        request = Request("PUT", self._path, query)
+        # A silent node must leave time to ask the other nodes.
+        request = Request("PUT", self._path, query, patience_max=self._lease / 5)
         try:
             while not self._is_released.wait(self._renewed_at + self._lease / 3 - time.monotonic()):
                 self._renewed_at = self._calls.transport.send(request, self._lease_end()).sent_at

@@ -33,10 +33,9 @@ class Calls:
         parts = (urllib.parse.quote(part, safe="") for part in (self.keyspace.encode(), *key))
         return f"/v1/{route}/{'/'.join(parts)}"
 
-    def run(self, body: Json, *, is_write: bool = False, key: bytes | None = None) -> Json:
+    def run(self, body: Json, *, is_write: bool = False) -> Json:
         """Returns the answer to an operation of `/v1/op`."""
-        body = body | {"keyspace": self.keyspace}
-        request = Request("POST", "/v1/op", body=body, is_write=is_write, key=key)
+        request = Request("POST", "/v1/op", body=body | {"keyspace": self.keyspace}, is_write=is_write)
         return self.transport.send(request, self.end()).json
 
     def get_many(self, keys: list[bytes]) -> list[Item | None]:
@@ -53,16 +52,6 @@ class Calls:
         answer = self._read(options | range_json(keys) | cursor)
         items = [Item(bytes_in(item, "key"), bytes_in(item, "value"), int(item["version"])) for item in answer["items"]]
         return Page(items, answer.get("next"))
-
-    def scan(self, keys: Range, limit: int | None, reverse: bool) -> Iterator[Item]:
-        """Yields the items of one page after another."""
-        cursor = None
-        while limit != 0:
-            page = self.page(keys, min(limit or PAGE_ITEMS, PAGE_ITEMS), cursor, reverse)
-            yield from page.items
-            if (cursor := page.next) is None:
-                return
-            limit = None if limit is None else limit - len(page.items)
 
     def _read(self, body: Json) -> Json:
         return self.run(body if self.at is None else body | {"at": str(self.at)})
@@ -92,8 +81,13 @@ class Reader:
 
     def scan(self, keys: Range = ALL, *, limit: int | None = None, reverse: bool = False) -> Iterator[Item]:
         """Yields the items of a range in order. It reads each page when the loop needs it."""
-        self._require(keys)
-        return self._calls.scan(keys, limit, reverse)
+        cursor = None
+        while limit != 0:
+            page = self.page(keys, min(limit or PAGE_ITEMS, PAGE_ITEMS), after=cursor, reverse=reverse)
+            yield from page.items
+            if (cursor := page.next) is None:
+                return
+            limit = None if limit is None else limit - len(page.items)
 
     def _require(self, keys: Range) -> None:
         if not covers(self._ranges, keys):

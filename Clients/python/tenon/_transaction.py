@@ -43,14 +43,14 @@ from ._values import (
     item_in,
     merged,
     range_json,
+    step_json,
     to_base64,
     to_bytes,
-    write_json,
 )
 
 Result = TypeVar("Result")
 _READS_MAX = 4096
-_NUMBER = re.compile(rb"[+-]?[0-9]{1,20}")
+_NUMBER = re.compile(rb"[+-]?[0-9]{1,19}|[0-9]{20}")
 
 
 class Transaction:
@@ -105,11 +105,11 @@ class Transaction:
 
     def put(self, key: Data, value: Data, *, expires_in: float | None = None) -> None:
         """Sets the value of a key. The cluster deletes the value after `expires_in`."""
-        self._write(key, write_json("put", key, expires_in, value64=to_base64(value)))
+        self._write(step_json("put", key, expires_in, value64=to_base64(value)))
 
     def delete(self, key: Data) -> None:
         """Deletes a key."""
-        self._write(key, write_json("delete", key))
+        self._write(step_json("delete", key))
 
     def add(
         self, key: Data, amount: int, *, minimum: int = INT_MIN, maximum: int = INT_MAX, expires_in: float | None = None
@@ -118,18 +118,15 @@ class Transaction:
 
         If the sum would leave its bounds, the transaction raises `ConditionFailed`.
         """
-        step = write_json("add", key, expires_in, amount=amount, min=minimum, max=maximum)
-        self._write(key, step)
+        self._write(step_json("add", key, expires_in, amount=amount, min=minimum, max=maximum))
 
     def adjust(self, key: Data, amount: int, *, minimum: int = INT_MIN, maximum: int = INT_MAX) -> None:
         """Adds like `add`, without waiting for other transactions that adjust the key."""
-        self._write(key, write_json("adjust", key, amount=amount, min=minimum, max=maximum))
+        self._write(step_json("adjust", key, amount=amount, min=minimum, max=maximum))
 
     def append(self, prefix: Data, value: Data) -> None:
         """Stores a value under a new key, in the order of commits. The run cannot read it."""
-        step = {"op": "append", "prefix64": to_base64(prefix), "value64": to_base64(value)}
-        with self._running():
-            self._steps.append(step)
+        self._write({"op": "append", "prefix64": to_base64(prefix), "value64": to_base64(value)})
 
     def require(self, lock: Lock) -> None:
         """Lets the transaction raise `LockLost` unless this lock of its keyspace is still held."""
@@ -143,30 +140,29 @@ class Transaction:
                 raise Invalid("the transaction is over: use it only until its function returns")
             yield
 
-    def _write(self, key: Data, step: Json) -> None:
+    def _write(self, step: Json) -> None:
         with self._running():
             self._steps.append(step)
-            self._steps_of_key.setdefault(to_bytes(key), []).append(step)
+            if "key64" in step:
+                self._steps_of_key.setdefault(bytes_in(step, "key"), []).append(step)
 
     def _knows(self, key: bytes) -> bool:
         return key in self._reads or any(key in keys for keys in self._scanned)
 
-    def _knows_reads_of(self, other: "Transaction") -> bool:
-        return all(map(self._knows, other._reads)) and all(covers(self._scanned, keys) for keys in other._scanned)
+    def _replay(self, key: bytes, item: Item | None) -> tuple[Item | None, bool]:
+        """Returns a stored item after the writes so far, and whether an addition has failed."""
+        has_failed = False
+        for step in self._steps_of_key.get(key, ()):
+            if "amount" not in step:
+                item = Item(key, bytes_in(step, "value"), 0) if step["op"] == "put" else None
+            elif (total := _sum(item.value if item else b"0", step)) is not None:
+                item = Item(key, b"%d" % total, 0)
+            else:
+                has_failed = True
+        return item, has_failed
 
     def _item(self, key: bytes) -> Item | None:
-        """Returns a known key after the writes so far. A failed addition changes nothing."""
-        item = self._reads.get(key)
-        for step in self._steps_of_key.get(key, ()):
-            if step["op"] == "put":
-                item = Item(key, bytes_in(step, "value"), 0)
-            elif step["op"] == "delete":
-                item = None
-            elif item is None or _NUMBER.fullmatch(item.value):
-                total = (int(item.value) if item else 0) + step["amount"]
-                if step["min"] <= total <= step["max"]:
-                    item = Item(key, b"%d" % total, 0)
-        return item
+        return self._replay(key, self._reads.get(key))[0]
 
     def _take(self, stored: list[Item], passed: Range, limit: int | None, reverse: bool) -> list[Item]:
         """Takes the page that ends `passed`, and returns the first items of all of `passed`."""
@@ -188,48 +184,52 @@ class Transaction:
         """Whether the reads can contradict each other. A page is not one instant."""
         if self._holders:
             return True
-        if earlier is not None:
-            return not earlier._knows_reads_of(self)
-        return len(self._reads) > 1 or bool(self._scanned)
+        if earlier is None:
+            return len(self._reads) > 1 or bool(self._scanned)
+        knows_ranges = all(covers(earlier._scanned, keys) for keys in self._scanned)
+        return not (knows_ranges and all(map(earlier._knows, self._reads)))
 
     def _commit(self, steps: list[Json]) -> int | None:
         """Returns None after a success, or the version at which a read was outdated."""
-        answer = self._send(steps)
-        has_additions = any("amount" in step for step in steps)
-        if not answer["succeeded"] and (has_additions or self._holders):
-            # An explanation reads the adjusted keys, which would end the sharing of their locks.
-            answer = self._send(steps, explain=True)
+        guards = [{"key64": to_base64(key), "value64": to_base64(holder)} for key, holder in self._holders.items()]
+        answer = self._send(guards, steps)
         if answer["succeeded"]:
             return None
-        cause = answer.get("failed", {"by": "range"})
-        if cause["by"] != "range":
-            key = bytes_in(cause, "key")
-            self._raise_if_final(key, item_in(cause, key), is_addition=cause["by"] == "addition")
+        self._raise_if_final({bytes_in(step, "key") for step in steps if "amount" in step})
         return int(answer["version"])
 
-    def _raise_if_final(self, key: bytes, current: Item | None, is_addition: bool) -> None:
-        error: TenonError
-        # The explanation vouches for the read keys, but not for the scanned ranges.
-        if is_addition and (not self._scanned or self._send([])["succeeded"]):
-            error = ConditionFailed(f"{key!r} is no number, or its sum would leave the bounds")
-            error.current = current
-        elif key in self._holders and (current is None or current.value != self._holders[key]):
-            error = LockLost(f"the lock {key!r} has expired or was deleted")
-        else:
-            return
-        error.failed_key = key
-        raise error
+    def _raise_if_final(self, added: set[bytes]) -> None:
+        """Raises the error of a lock or an addition that fails at an instant at which all reads hold.
 
-    def _send(self, steps: list[Json], explain: bool = False) -> Json:
-        conditions: list[Json] = [
-            {"key64": to_base64(key), "value64": to_base64(holder)} for key, holder in self._holders.items()
+        This takes a second transaction, because a read of an adjusted key would end the sharing of its lock.
+        """
+        keys = [*self._holders, *sorted(added - self._holders.keys())]
+        if not keys or not (answer := self._send([], [step_json("get", key) for key in keys]))["succeeded"]:
+            return
+        for key, result in zip(keys, answer["results"], strict=True):
+            current = item_in(result, key)
+            if key in self._holders and (current is None or current.value != self._holders[key]):
+                raise LockLost(f"the lock {key!r} has expired or was deleted", failed_key=key)
+            if key in added and self._replay(key, current)[1]:
+                message = f"{key!r} is no number, or its sum would leave the bounds"
+                raise ConditionFailed(message, failed_key=key, current=current)
+
+    def _send(self, guards: list[Json], steps: list[Json]) -> Json:
+        """Runs steps on the condition that the guards and all reads hold."""
+        reads = [
+            {"key64": to_base64(key)} | ({"version": str(item.version)} if item else {"absent": True})
+            for key, item in self._reads.items()
         ]
-        for key, item in self._reads.items():
-            state: Json = {"version": str(item.version)} if item else {"absent": True}
-            conditions.append({"key64": to_base64(key)} | state)
-        scanned = [range_json(keys) for keys in self._scanned]
-        body = {"op": "txn", "if": conditions, "scanned": scanned, "then": steps}
-        return self._calls.run(body | {"explain": explain}, is_write=bool(steps))
+        body = {"op": "txn", "if": guards + reads, "scanned": list(map(range_json, self._scanned)), "then": steps}
+        return self._calls.run(body, is_write=any(step["op"] != "get" for step in steps))
+
+
+def _sum(value: bytes, step: Json) -> int | None:
+    """Returns the result of an addition; None if the cluster refuses it."""
+    if not (_NUMBER.fullmatch(value) and INT_MIN <= int(value) <= INT_MAX):
+        return None
+    total: int = int(value) + step["amount"]
+    return total if step["min"] <= total <= step["max"] else None
 
 
 def _up_to(last: bytes, keys: Range, reverse: bool) -> Range:
@@ -293,9 +293,7 @@ def once(
         except (ValueError, TypeError, KeyError):
             raise MalformedValue(f"the value of {key!r} is no receipt") from None
         if first != digest:
-            error = KeyReused(f"another request has run under the key {key!r}")
-            error.failed_key = to_bytes(key)
-            raise error
+            raise KeyReused(f"another request has run under the key {key!r}", failed_key=to_bytes(key))
         return result
 
     return run_once

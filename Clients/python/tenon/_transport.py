@@ -22,11 +22,11 @@ from ._values import Json, error_in, milliseconds
 _PATIENCE_SECONDS, _PATIENCE_GROWTH = 1.5, 1.5
 # A node gets this share of the patience, so that a live node answers before the client gives up.
 _NODE_SHARE = 0.85
-_NODE_SECONDS_MAX = 600
 _UPLOAD_BYTES_PER_SECOND_MIN = 1 << 20
 # A node may close the connection of a larger request, which would leave the outcome unknown.
 _BODY_BYTES_MAX = 12 << 20
-_IDLE_CONNECTIONS_MAX = 256
+# A node closes a connection after 120 idle seconds. A write on it would have an unknown outcome.
+_IDLE_CONNECTIONS_MAX, _IDLE_SECONDS_MAX = 256, 100
 _PAUSE_SECONDS_MAX = 0.1
 _CLOCK_LEAD_SECONDS_MAX = 0.9
 _PASSING_STATUSES = 429, 503, 504
@@ -47,10 +47,10 @@ class Request:
     body: Json | None = None
     headers: dict[str, str] = field(default_factory=dict)
     is_write: bool = False
-    key: bytes | None = None
-    """The key that a failed condition names."""
     wait: float = 0
     """The time for which the node may hold the request on purpose."""
+    patience_max: float = 600
+    """The longest silence of a node in one attempt."""
 
 
 @dataclass
@@ -85,7 +85,7 @@ class Transport:
         self._tls = tls
         self._headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
         self._mutex = threading.Lock()
-        self._idle: list[list[http.client.HTTPConnection]] = [[] for _ in self._nodes]
+        self._idle: list[list[tuple[http.client.HTTPConnection, float]]] = [[] for _ in self._nodes]
         self._process = os.getpid()
         self._current = 0
         self._is_closed = False
@@ -105,9 +105,9 @@ class Transport:
 
     def send(self, request: Request, deadline: float) -> Reply:
         """Repeats a request until it has a definite answer, or until the monotonic `deadline`."""
-        issued_at = self._cluster_time()
-        key = _uuid7(issued_at) if request.is_write else None
-        patience, is_in_doubt, refusals = _PATIENCE_SECONDS, False, 0
+        key_offset = self._clock_offset
+        key = _new_key(key_offset) if request.is_write else None
+        patience, is_in_doubt, may_renew_key, refusals = _PATIENCE_SECONDS, False, request.is_write, 0
         error: TenonError = Unavailable("the timeout has passed before the request was sent")
         for failures in itertools.count():
             node, start = self._current, time.monotonic()
@@ -116,16 +116,15 @@ class Transport:
             if self._is_closed or start >= deadline:
                 break
             try:
-                return self._attempt(node, request, key, min(patience, deadline - start))
+                return self._attempt(node, request, key, min(patience, request.patience_max, deadline - start))
             except _Failure as failure:
                 error, status, pause = failure.error, failure.status, failure.pause
             if status == http.HTTPStatus.PRECONDITION_FAILED:
                 raise error  # This is also the outcome of all earlier attempts.
             is_in_doubt |= request.is_write and error.outcome is Outcome.UNKNOWN
-            is_ahead = issued_at > self._cluster_time() + _CLOCK_LEAD_SECONDS_MAX
-            if key and is_ahead and not is_in_doubt:
-                issued_at = self._cluster_time()
-                key = _uuid7(issued_at)
+            was_ahead = status == http.HTTPStatus.UNPROCESSABLE_ENTITY and key_offset > self._clock_offset
+            if was_ahead and may_renew_key and not is_in_doubt:
+                key, may_renew_key = _new_key(self._clock_offset), False
                 continue
             refusals += isinstance(error, Denied)
             if status not in (None, *_PASSING_STATUSES) or refusals == len(self._nodes):
@@ -145,9 +144,7 @@ class Transport:
     def _attempt(self, node: int, request: Request, key: str | None, patience: float) -> Reply:
         target, body = _encoded(request, patience)
         target = self._nodes[node].path.rstrip("/") + target
-        headers = self._headers | request.headers
-        if key:
-            headers["Idempotency-Key"] = key
+        headers = self._headers | request.headers | ({"Idempotency-Key": key} if key else {})
         connection = self._connection(node, patience)
         reply, stream = Reply(node, time.monotonic()), connection.sock
         try:
@@ -172,14 +169,17 @@ class Transport:
         if reply.json["ok"]:
             return reply
         pause = reply.json.get("retryAfterMs", 0) / 1000
-        raise _Failure(error_in(reply.json, request.key), response.status, pause)
+        raise _Failure(error_in(reply.json, request.body), response.status, pause)
 
     def _connection(self, node: int, patience: float) -> http.client.HTTPConnection:
         with self._mutex:
             if self._process != os.getpid():  # After a fork, a process could read its parent's answers.
                 self._process, self._idle = os.getpid(), [[] for _ in self._nodes]
-            if self._idle[node]:
-                return self._idle[node].pop()
+            while self._idle[node]:
+                connection, idle_since = self._idle[node].pop()
+                if time.monotonic() - idle_since < _IDLE_SECONDS_MAX:
+                    return connection
+                connection.close()
         url = self._nodes[node]
         connection = (
             http.client.HTTPSConnection(url.netloc, timeout=patience, context=self._tls)
@@ -196,20 +196,15 @@ class Transport:
 
     def _give_back(self, node: int, connection: http.client.HTTPConnection) -> None:
         with self._mutex:
-            has_space = len(self._idle[node]) < _IDLE_CONNECTIONS_MAX
-            if connection.sock and has_space and not self._is_closed:
-                self._idle[node].append(connection)
-                return
-        connection.close()
+            if connection.sock and len(self._idle[node]) < _IDLE_CONNECTIONS_MAX and not self._is_closed:
+                self._idle[node].append((connection, time.monotonic()))
+            else:
+                connection.close()
 
     def _close_idle(self, node: int) -> None:
         with self._mutex:
-            connections, self._idle[node] = self._idle[node], []
-        for connection in connections:
-            connection.close()
-
-    def _cluster_time(self) -> float:
-        return time.time() + self._clock_offset
+            while self._idle[node]:
+                self._idle[node].pop()[0].close()
 
     def _set_clock(self, date: str) -> None:
         """Keeps the time of new keys within the second that the header Date names."""
@@ -221,7 +216,7 @@ class Transport:
 
 def _encoded(request: Request, patience: float) -> tuple[str, bytes]:
     """Returns the target and the body of an attempt."""
-    limit = {"timeoutMs": milliseconds(min(patience * _NODE_SHARE, _NODE_SECONDS_MAX))}
+    limit = {"timeoutMs": milliseconds(patience * _NODE_SHARE)}
     if request.body is None:
         return f"{request.path}?{urllib.parse.urlencode(request.query | limit)}", b""
     body = json.dumps(request.body | limit, separators=(",", ":")).encode()
@@ -240,6 +235,6 @@ def _answer(status: int, body: bytes) -> Json:
     raise http.client.HTTPException(f"the status {status} comes without Tenon's JSON")
 
 
-def _uuid7(seconds: float) -> str:
-    """Returns a new idempotency key. Source: RFC 9562, section 5.7."""
-    return f"{int(seconds * 1000):012x}7{uuid.uuid4().hex[13:]}"
+def _new_key(clock_offset: float) -> str:
+    """Returns an idempotency key with the cluster's time. Source: RFC 9562, section 5.7."""
+    return f"{int((time.time() + clock_offset) * 1000):012x}7{uuid.uuid4().hex[13:]}"

@@ -121,8 +121,8 @@ def range_json(keys: Range) -> Json:
     return {"from64": to_base64(keys.start)} | end
 
 
-def write_json(op: str, key: Data, expires_in: float | None = None, **fields: object) -> Json:
-    """Returns a write of one key, as a request or as a step."""
+def step_json(op: str, key: Data, expires_in: float | None = None, **fields: object) -> Json:
+    """Returns an operation on one key, as a request or as a step."""
     lifetime = {} if expires_in is None else {"expiresInMs": milliseconds(expires_in)}
     return {"op": op, "key64": to_base64(key)} | fields | lifetime
 
@@ -134,13 +134,14 @@ def item_in(answer: Json, key: bytes) -> Item | None:
     return Item(key, bytes_in(answer, "value"), int(answer["version"]))
 
 
-def error_in(answer: Json, key: bytes | None = None) -> TenonError:
-    """Returns the error of a failed request for `key`."""
+def error_in(answer: Json, request: Json | None = None) -> TenonError:
+    """Returns the error of a failed request."""
     outcome = Outcome.NOT_APPLIED if answer.get("outcome") == "notApplied" else Outcome.UNKNOWN
-    error = KINDS.get(answer.get("error", ""), TenonError)(answer.get("message", ""), outcome)
-    if isinstance(error, ConditionFailed) and key is not None:
-        error.failed_key, error.current = key, item_in(answer, key)
-    return error
+    kind, message = KINDS.get(answer.get("error", ""), TenonError), answer.get("message", "")
+    if kind is ConditionFailed and request and "key64" in request:
+        key = bytes_in(request, "key")
+        return kind(message, outcome, key, item_in(answer, key))
+    return kind(message, outcome)
 
 
 def merged(ranges: list[Range]) -> list[Range]:

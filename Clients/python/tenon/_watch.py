@@ -76,22 +76,28 @@ class Watch:
         return self
 
     def __next__(self) -> Event:
-        with self._mutex:
-            while message := self._receive():
-                if message["event"] == "change":
-                    changes = [_change(change) for change in message["changes"]]
-                    return Event(int(message["version"]), changes, self.position)
-        raise StopIteration
+        try:
+            with self._mutex:
+                while message := self._receive():
+                    if message["event"] == "change":
+                        changes = [_change(change) for change in message["changes"]]
+                        return Event(int(message["version"]), changes, self.position)
+            raise StopIteration
+        finally:
+            if self._is_closed:
+                self.close()
 
     def close(self) -> None:
-        """Ends the watch, also while another thread waits for an event."""
+        """Ends the watch, also from another thread or a signal handler while `next` waits."""
         self._is_closed = True
         if (reply := self._reply) and reply.stream:
             with contextlib.suppress(OSError):
                 # The method of an SSLSocket would change its state under the waiting thread.
                 socket.socket.shutdown(reply.stream[1], socket.SHUT_RDWR)
-        with self._mutex:
+        # A running `next` may be on this thread, and disconnects at its end.
+        if self._mutex.acquire(blocking=False):
             self._disconnect()
+            self._mutex.release()
 
     def __enter__(self) -> Self:
         return self

@@ -21,31 +21,31 @@ record Calls(Transport transport, String keyspace, long timeout, Long deadline, 
   /** Returns bytes as a part of a URL. */
   static String escaped(Bytes bytes) { return HexFormat.of().withPrefix("%").formatHex(bytes.array); }
 
-  /** Returns a write of one key, as a request or as a step. The lifetime may be null. */
-  static Json write(String op, Bytes key, Duration lifetime) {
+  /** Returns an operation on one key, as a request or as a step. The lifetime may be null. */
+  static Json operation(String op, Bytes key, Duration lifetime) {
     return new Json().with("op", op).with("key64", key.base64())
         .with("expiresInMs", lifetime == null ? null : lifetime.toMillis());
   }
 
   static Json addition(String op, Bytes key, long amount, long min, long max, Duration lifetime) {
-    return write(op, key, lifetime).with("amount", amount).with("min", min).with("max", max);
+    return operation(op, key, lifetime).with("amount", amount).with("min", min).with("max", max);
   }
 
-  Json run(Json body, boolean isWrite, Bytes key) {
-    var request = new Transport.Request("POST", "/v1/op", "", body.with("keyspace", keyspace), isWrite, key, 0);
+  Json run(Json body, boolean isWrite) {
+    var request = new Transport.Request("POST", "/v1/op", "", body.with("keyspace", keyspace), isWrite, 0);
     return transport.send(request, end()).json();
   }
 
   List<Optional<Item>> getMany(List<Bytes> keys) {
     if (keys.isEmpty()) return List.of();
     Json request = new Json().with("op", "getMany").with("keys64", keys.stream().map(Bytes::base64).toList());
-    List<Json> items = run(request.with("at", at), false, null).list("items");
+    List<Json> items = run(request.with("at", at), false).list("items");
     return IntStream.range(0, keys.size()).mapToObj(place -> items.get(place).item(keys.get(place))).toList();
   }
 
   Page page(Range keys, int limit, String after, boolean reverse) {
     Json request = keys.json().with("op", "page").with("limit", limit).with("after", after).with("reverse", reverse);
-    Json answer = run(request.with("at", at), false, null);
+    Json answer = run(request.with("at", at), false);
     var items = answer.list("items").stream()
         .map(item -> new Item(item.bytes("key"), item.bytes("value"), item.number("version")));
     return new Page(items.toList(), answer.text("next"));

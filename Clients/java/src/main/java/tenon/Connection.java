@@ -1,6 +1,7 @@
 package tenon;
 
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
+import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.*;
 import java.net.*;
@@ -8,8 +9,7 @@ import java.util.*;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
-import javax.net.ssl.SSLContext;
-import javax.net.ssl.SSLSocket;
+import javax.net.ssl.*;
 
 /**
  * A connection of HTTP/1.1. Source: RFC 9112.
@@ -17,6 +17,8 @@ import javax.net.ssl.SSLSocket;
  * <p>Java 17's HttpClient cannot limit the silence within an answer, and hands each request between threads.
  */
 final class Connection {
+  /** The end of an answer's body, in the place of a byte. */
+  static final int END = -1;
   private static final int LINE_BYTES_MAX = 128 << 10, HEADERS_MAX = 256;
   /** A request up to this size fits into the socket's buffer, so that its write cannot block. */
   private static final int BUFFER_BYTES = 16 << 10;
@@ -26,23 +28,30 @@ final class Connection {
   private final InputStream in;
   private final OutputStream out;
   private final Map<String, String> headers = new HashMap<>();
-  private boolean isAtEnd;
+  /** The bytes from {@code place} up to {@code filled} are unread. BufferedInputStream would lock for each byte. */
+  private final byte[] buffer = new byte[BUFFER_BYTES];
+  private int place, filled;
+  /** The unread bytes of the body, or of its current chunk. */
+  private int bytesLeft;
+  private boolean hasMoreChunks;
+  /** The time at which the connection has entered its pool. */
+  long idleSince;
 
-  Connection(URI node, SSLContext tls, int timeoutMillis) throws IOException {
+  Connection(URI node, SSLSocketFactory tls, int timeoutMillis) throws IOException {
     boolean isSecure = node.getScheme().equals("https");
     int port = node.getPort() >= 0 ? node.getPort() : isSecure ? 443 : 80;
     try {
       socket.connect(new InetSocketAddress(node.getHost(), port), timeoutMillis);
       socket.setTcpNoDelay(true);
       socket.setSoTimeout(timeoutMillis);
-      Socket top = isSecure ? tls.getSocketFactory().createSocket(socket, node.getHost(), port, true) : socket;
+      Socket top = isSecure ? tls.createSocket(socket, node.getHost(), port, true) : socket;
       if (top instanceof SSLSocket secure) {
         var parameters = secure.getSSLParameters();
         parameters.setEndpointIdentificationAlgorithm("HTTPS");
         secure.setSSLParameters(parameters);
         secure.startHandshake();
       }
-      in = new BufferedInputStream(top.getInputStream());
+      in = top.getInputStream();
       out = new BufferedOutputStream(top.getOutputStream(), BUFFER_BYTES);
     } catch (IOException error) {
       close();
@@ -52,7 +61,7 @@ final class Connection {
 
   /** Sends a request, reads the head of its answer, and returns the status. */
   int exchange(String head, byte[] body, int silenceMillis) throws IOException {
-    allowingSilence(silenceMillis);
+    allowSilence(silenceMillis);
     var upload = new CompletableFuture<Void>();
     if (head.length() + body.length > BUFFER_BYTES) {
       upload.orTimeout(silenceMillis, TimeUnit.MILLISECONDS).whenComplete((done, late) -> {
@@ -70,34 +79,23 @@ final class Connection {
       if (colon < 0 || headers.size() == HEADERS_MAX) throw new IOException("the answer is not HTTP");
       headers.put(line.substring(0, colon).toLowerCase(Locale.ROOT), line.substring(colon + 1).strip());
     }
-    isAtEnd = false;
+    hasMoreChunks = header("transfer-encoding").equalsIgnoreCase("chunked");
+    bytesLeft = hasMoreChunks ? 0 : number(header("content-length"), 10);
     return number(status.length > 1 ? status[1] : "", 10);
   }
 
-  Connection allowingSilence(int millis) throws IOException {
-    socket.setSoTimeout(millis);
-    return this;
-  }
+  void allowSilence(int millis) throws IOException { socket.setSoTimeout(millis); }
 
   String header(String name) { return headers.getOrDefault(name, ""); }
 
-  /** Returns the next bytes of the answer's body; null at its end. */
-  byte[] piece() throws IOException {
-    if (isAtEnd) return null;
-    if (header("transfer-encoding").equalsIgnoreCase("chunked")) {
-      byte[] chunk = exactly(number(line().split(";", 2)[0], 16));
-      while (!line().isEmpty()) continue; // The last chunk can have trailers.
-      isAtEnd = chunk.length == 0;
-      return chunk;
+  /** Returns the next text of the answer's body, up to the byte {@code stop} or up to {@link #END}. */
+  String bodyUpTo(int stop) throws IOException {
+    StringBuilder bytes = new StringBuilder();
+    for (int each = bodyByte(); each != stop; each = bodyByte()) {
+      if (each == END) throw new EOFException("the answer has ended");
+      bytes.append((char) each);
     }
-    isAtEnd = true;
-    return exactly(number(header("content-length"), 10));
-  }
-
-  Bytes body() throws IOException {
-    var body = new ByteArrayOutputStream();
-    for (byte[] piece = piece(); piece != null; piece = piece()) body.writeBytes(piece);
-    return new Bytes(body.toByteArray());
+    return new String(bytes.toString().getBytes(ISO_8859_1), UTF_8);
   }
 
   /** Closes the socket below TLS, which also ends the waits of other threads. */
@@ -109,16 +107,30 @@ final class Connection {
     }
   }
 
-  private byte[] exactly(int count) throws IOException {
-    byte[] bytes = in.readNBytes(count);
-    if (bytes.length < count) throw new EOFException("the connection was closed within an answer");
-    return bytes;
+  private int bodyByte() throws IOException {
+    if (bytesLeft == 0 && hasMoreChunks) {
+      String size = line(); // This line is empty if it ends the previous chunk.
+      bytesLeft = number((size.isEmpty() ? line() : size).split(";", 2)[0], 16);
+      hasMoreChunks = bytesLeft > 0;
+      while (!hasMoreChunks && !line().isEmpty()) continue; // The last chunk can have trailers.
+    }
+    if (bytesLeft == 0) return END;
+    bytesLeft--;
+    return nextByte();
+  }
+
+  private int nextByte() throws IOException {
+    if (place == filled) {
+      if ((filled = in.read(buffer)) < 0) throw new EOFException("the connection was closed");
+      place = 0;
+    }
+    return buffer[place++] & 0xFF;
   }
 
   private String line() throws IOException {
     StringBuilder line = new StringBuilder();
-    for (int each = in.read(); each != '\n'; each = in.read()) {
-      if (each < 0 || line.length() > LINE_BYTES_MAX) throw new EOFException("the connection was closed");
+    for (int each = nextByte(); each != '\n'; each = nextByte()) {
+      if (line.length() > LINE_BYTES_MAX) throw new IOException("the answer is not HTTP");
       if (each != '\r') line.append((char) each);
     }
     return line.toString();

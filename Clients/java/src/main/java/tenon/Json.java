@@ -1,7 +1,8 @@
 package tenon;
 
 import java.math.BigDecimal;
-import java.text.ParsePosition;
+import java.nio.BufferUnderflowException;
+import java.nio.CharBuffer;
 import java.util.*;
 
 /** A JSON object, with the parser and the writer of all JSON values. Source: RFC 8259. */
@@ -49,66 +50,61 @@ record Json(Map<String, Object> fields) {
   /** Returns an empty object unless the text is a JSON object. */
   static Json parse(String text) {
     try {
-      return of(read(text, new ParsePosition(0), 0));
-    } catch (IllegalArgumentException | IndexOutOfBoundsException malformed) {
+      return of(read(CharBuffer.wrap(text.toCharArray()), 0));
+    } catch (IllegalArgumentException | IndexOutOfBoundsException | BufferUnderflowException malformed) {
       return new Json();
     }
   }
 
-  private static Object read(String text, ParsePosition at, int depth) {
+  private static Object read(CharBuffer in, int depth) {
     if (depth > DEPTH_MAX) throw new IllegalArgumentException("the JSON is nested too deeply");
-    if (take('"', text, at)) return readString(text, at);
-    if (take('[', text, at)) {
+    if (take('"', in)) return readString(in);
+    if (take('[', in)) {
       List<Object> items = new ArrayList<>();
-      while (!take(']', text, at)) {
-        if (!items.isEmpty()) expect(',', text, at);
-        items.add(read(text, at, depth + 1));
+      while (!take(']', in)) {
+        if (!items.isEmpty()) expect(',', in);
+        items.add(read(in, depth + 1));
       }
       return items;
     }
-    if (take('{', text, at)) {
+    if (take('{', in)) {
       Map<String, Object> members = new LinkedHashMap<>();
-      while (!take('}', text, at)) {
-        if (!members.isEmpty()) expect(',', text, at);
-        expect('"', text, at);
-        String name = readString(text, at);
-        expect(':', text, at);
-        members.put(name, read(text, at, depth + 1));
+      while (!take('}', in)) {
+        if (!members.isEmpty()) expect(',', in);
+        expect('"', in);
+        String name = readString(in);
+        expect(':', in);
+        members.put(name, read(in, depth + 1));
       }
       return members;
     }
-    int start = at.getIndex();
-    while (",]} \t\r\n".indexOf(text.charAt(at.getIndex())) < 0) at.setIndex(at.getIndex() + 1);
-    String word = text.substring(start, at.getIndex());
+    StringBuilder letters = new StringBuilder();
+    while (",]} \t\r\n".indexOf(in.charAt(0)) < 0) letters.append(in.get());
+    String word = letters.toString();
     if (word.equals("null")) return null;
     if (word.equals("true") || word.equals("false")) return Boolean.valueOf(word);
     BigDecimal number = new BigDecimal(word);
     return number.scale() == 0 && number.toBigInteger().bitLength() < 64 ? Long.valueOf(number.longValue()) : number;
   }
 
-  private static String readString(String text, ParsePosition at) {
+  private static String readString(CharBuffer in) {
     StringBuilder out = new StringBuilder();
-    int place = at.getIndex();
-    for (char each = text.charAt(place++); each != '"'; each = text.charAt(place++)) {
+    for (char each = in.get(); each != '"'; each = in.get()) {
       if (each != '\\') out.append(each);
-      else if (text.charAt(place++) != 'u') out.append(ESCAPED.charAt(ESCAPES.indexOf(text.charAt(place - 1))));
-      else out.append((char) Integer.parseInt(text, place, place += 4, 16));
+      else if ((each = in.get()) != 'u') out.append(ESCAPED.charAt(ESCAPES.indexOf(each)));
+      else out.append((char) HexFormat.fromHexDigits("" + in.get() + in.get() + in.get() + in.get()));
     }
-    at.setIndex(place);
     return out.toString();
   }
 
   /** Skips white space, and then {@code wanted} if it follows. */
-  private static boolean take(char wanted, String text, ParsePosition at) {
-    int place = at.getIndex();
-    while (text.charAt(place) <= ' ') place++;
-    boolean isThere = text.charAt(place) == wanted;
-    at.setIndex(isThere ? place + 1 : place);
-    return isThere;
+  private static boolean take(char wanted, CharBuffer in) {
+    while (in.charAt(0) <= ' ') in.get();
+    return in.charAt(0) == wanted && in.get() == wanted;
   }
 
-  private static void expect(char wanted, String text, ParsePosition at) {
-    if (!take(wanted, text, at)) throw new IllegalArgumentException("the JSON lacks " + wanted);
+  private static void expect(char wanted, CharBuffer in) {
+    if (!take(wanted, in)) throw new IllegalArgumentException("the JSON lacks " + wanted);
   }
 
   /** Encodes a value as Swift's JSONEncoder does with sorted keys, so that requests have the same digests. */

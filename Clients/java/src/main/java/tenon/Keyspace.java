@@ -24,8 +24,8 @@ public final class Keyspace extends PagedReads {
 
   /** Sets a value if the condition holds. The cluster deletes the value after {@code lifetime}, unless this is null. */
   public long put(Bytes key, Bytes value, Condition condition, Duration lifetime) {
-    Json request = Calls.write("put", key, lifetime).with("value64", value.base64()).with("if", condition.json);
-    return calls.run(request, true, key).number("version");
+    Json request = Calls.operation("put", key, lifetime).with("value64", value.base64()).with("if", condition.json);
+    return calls.run(request, true).number("version");
   }
 
   /** Deletes a key, and returns whether it had a value. */
@@ -33,7 +33,7 @@ public final class Keyspace extends PagedReads {
 
   /** Deletes a key if the condition holds, and returns whether it had a value. */
   public boolean delete(Bytes key, Condition condition) {
-    return calls.run(Calls.write("delete", key, null).with("if", condition.json), true, key).is("found");
+    return calls.run(Calls.operation("delete", key, null).with("if", condition.json), true).is("found");
   }
 
   /** Adds to a decimal number, and returns the sum. A key without a value counts as 0. */
@@ -41,18 +41,18 @@ public final class Keyspace extends PagedReads {
 
   /** Adds to a number, unless the sum would leave its bounds. The lifetime of the sum may be null. */
   public long add(Bytes key, long amount, long min, long max, Duration lifetime) {
-    return calls.run(Calls.addition("add", key, amount, min, max, lifetime), true, key).number("value");
+    return calls.run(Calls.addition("add", key, amount, min, max, lifetime), true).number("value");
   }
 
   /** Deletes all keys of a range. Each tablet deletes its part at an instant of its own. */
-  public void deleteRange(Range keys) { calls.run(keys.json().with("op", "deleteRange"), true, null); }
+  public void deleteRange(Range keys) { calls.run(keys.json().with("op", "deleteRange"), true); }
 
   /**
    * Runs a function whose reads and writes take effect at one instant, and returns its result.
    *
    * <p>If another client changes a value that {@code work} has read, {@code work} runs again. So it must have no other
    * effects. If it throws or outlasts the timeout, nothing is written. Its exception reaches the caller only if its
-   * reads were consistent.
+   * reads were consistent, but an InterruptedException does so at once.
    */
   public <T, E extends Exception> T transaction(Transaction.Work<T, E> work) throws E {
     return Transaction.run(calls, work);
@@ -88,7 +88,7 @@ public final class Keyspace extends PagedReads {
   public Snapshot snapshot(Range... ranges) {
     List<Range> keys = ranges.length == 0 ? List.of(Range.ALL) : Range.merged(List.of(ranges));
     Json request = new Json().with("op", "snapshot").with("of", keys.stream().map(Range::json).toList());
-    return new Snapshot(calls.reading(calls.run(request, false, null).number("version"), null), keys);
+    return new Snapshot(calls.reading(calls.run(request, false).number("version"), null), keys);
   }
 
   /** Follows the changes of a range from now on. */

@@ -88,7 +88,8 @@ public final class Lock implements AutoCloseable {
     try {
       while (!isClosed) {
         Transport.pause(Math.max(renewedAt + lease / 3 - Transport.now(), 0));
-        renewedAt = calls.transport().send(request, leaseEnd()).sentAt();
+        // A silent node must leave time to ask the other nodes.
+        renewedAt = calls.transport().send(request, leaseEnd(), lease / 5).sentAt();
       }
     } catch (TenonException error) {
       loss = error;

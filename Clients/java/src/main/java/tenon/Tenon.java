@@ -41,12 +41,9 @@ public final class Tenon implements AutoCloseable {
       throw new IllegalArgumentException("the endpoints " + endpoints + " must be URLs of " + schemes);
     }
     if (!token.strip().matches("[ -~]*")) throw new IllegalArgumentException("the token has an invalid character");
-    try {
-      boolean needsDefault = tls == null && urls.stream().anyMatch(url -> url.getScheme().equals("https"));
-      transport = new Transport(urls, token.strip(), needsDefault ? SSLContext.getDefault() : tls);
-    } catch (GeneralSecurityException error) {
-      throw new IllegalStateException("the JVM has no default for TLS", error);
-    }
+    boolean needsDefault = tls == null && urls.stream().anyMatch(url -> url.getScheme().equals("https"));
+    var sockets = needsDefault ? (SSLSocketFactory) SSLSocketFactory.getDefault() : null;
+    transport = new Transport(urls, token.strip(), tls == null ? sockets : tls.getSocketFactory());
   }
 
   /** Reads the PEM files {@code ca.pem}, {@code client.pem} and {@code client.key}. The last two may be null. */

@@ -75,12 +75,13 @@ public final class TenonException extends RuntimeException {
   /** Whether another attempt, or another node, can succeed. */
   boolean isPassing() { return kind == Kind.UNAVAILABLE || kind == Kind.OVERLOADED || kind == Kind.CONFLICT; }
 
-  /** Returns the error of a failed request for {@code key}, which may be null. */
-  static TenonException of(Json answer, Bytes key) {
+  /** Returns the error of a failed request. Its body may be null. */
+  static TenonException of(Json answer, Json body) {
     Kind kind = Arrays.stream(Kind.values())
         .filter(each -> each.name().replace("_", "").equalsIgnoreCase(answer.text("error")))
         .findAny().orElse(Kind.OTHER);
     var error = kind.error(answer.text("message")).inDoubt(!"notApplied".equals(answer.text("outcome")));
-    return kind == Kind.CONDITION_FAILED ? error.naming(key, answer.item(key)) : error;
+    Bytes key = kind == Kind.CONDITION_FAILED && body != null ? body.bytes("key") : null;
+    return key == null ? error : error.naming(key, answer.item(key));
   }
 }

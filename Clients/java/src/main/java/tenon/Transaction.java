@@ -1,6 +1,7 @@
 package tenon;
 
-import java.math.BigInteger;
+import static java.nio.charset.StandardCharsets.US_ASCII;
+
 import java.time.Duration;
 import java.util.*;
 import java.util.stream.Stream;
@@ -20,7 +21,9 @@ public final class Transaction implements Reads {
     T run(Transaction tx) throws E;
   }
 
-  private static final int READS_MAX = 4_096;
+  private record Replay(Bytes value, boolean hasFailed) {}
+
+  private static final int READS_MAX = 4_096, NUMBER_BYTES_MAX = 20;
 
   private final Calls calls;
   private final Map<Bytes, Optional<Item>> reads = new HashMap<>();
@@ -68,11 +71,11 @@ public final class Transaction implements Reads {
 
   /** Sets a value. The cluster deletes it after {@code lifetime}, unless this is null. */
   public void put(Bytes key, Bytes value, Duration lifetime) {
-    write(key, Calls.write("put", key, lifetime).with("value64", value.base64()));
+    write(key, Calls.operation("put", key, lifetime).with("value64", value.base64()));
   }
 
   /** Deletes a key. */
-  public void delete(Bytes key) { write(key, Calls.write("delete", key, null)); }
+  public void delete(Bytes key) { write(key, Calls.operation("delete", key, null)); }
 
   /** Adds to a decimal number without reading it, so other additions cause no new run. */
   public void add(Bytes key, long amount) { add(key, amount, Long.MIN_VALUE, Long.MAX_VALUE, null); }
@@ -114,6 +117,7 @@ public final class Transaction implements Reads {
       try {
         result = work.run(tx);
       } catch (Exception error) {
+        if (error instanceof InterruptedException) throw error;
         Kind kind = error instanceof TenonException own ? own.kind() : null;
         if (kind == Kind.HISTORY_GONE && earlier != null) {
           earlier = null;
@@ -149,21 +153,35 @@ public final class Transaction implements Reads {
     return reads.containsKey(key) || scanned.stream().anyMatch(keys -> keys.contains(key));
   }
 
-  /** Returns a known key after the writes so far. A failed addition changes nothing. */
+  /** Returns a known key after the writes so far. */
   private Optional<Item> item(Bytes key) {
-    Bytes value = reads.getOrDefault(key, Optional.empty()).map(Item::value).orElse(null);
-    if (!stepsOfKey.containsKey(key)) return reads.getOrDefault(key, Optional.empty());
-    for (Json step : stepsOfKey.get(key)) value = step.has("amount") ? sum(value, step) : step.bytes("value");
-    return Optional.ofNullable(value).map(written -> new Item(key, written, 0));
+    Optional<Item> stored = reads.getOrDefault(key, Optional.empty());
+    if (!stepsOfKey.containsKey(key)) return stored;
+    return Optional.ofNullable(replay(key, stored).value).map(written -> new Item(key, written, 0));
   }
 
+  /** Applies the writes of a key to its stored item. A failed addition changes nothing. */
+  private Replay replay(Bytes key, Optional<Item> stored) {
+    Bytes value = stored.map(Item::value).orElse(null);
+    boolean hasFailed = false;
+    for (Json step : stepsOfKey.getOrDefault(key, List.of())) {
+      Bytes written = step.has("amount") ? sum(value, step) : step.bytes("value");
+      if (written == null && step.has("amount")) hasFailed = true;
+      else value = written;
+    }
+    return new Replay(value, hasFailed);
+  }
+
+  /** Returns null if the addition fails. */
   private static Bytes sum(Bytes value, Json step) {
-    String text = value == null ? "0" : value.toString();
-    if (!text.matches("[+-]?[0-9]{1,20}")) return value;
-    BigInteger sum = new BigInteger(text).add(BigInteger.valueOf(step.number("amount")));
-    boolean fits = sum.bitLength() < 64 && sum.longValue() >= step.number("min")
-        && sum.longValue() <= step.number("max");
-    return fits ? Bytes.of(sum.toString()) : value;
+    if (value != null && value.array.length > NUMBER_BYTES_MAX) return null;
+    try {
+      long before = value == null ? 0 : Long.parseLong(new String(value.array, US_ASCII));
+      long sum = Math.addExact(before, step.number("amount"));
+      return sum >= step.number("min") && sum <= step.number("max") ? Bytes.of(Long.toString(sum)) : null;
+    } catch (NumberFormatException | ArithmeticException failure) {
+      return null;
+    }
   }
 
   /** Takes the page that ends {@code passed}, and returns the first items of all of {@code passed}. */
@@ -196,31 +214,43 @@ public final class Transaction implements Reads {
     isOver = true;
     if (!keepsWrites) steps.clear();
     if (steps.isEmpty() && holders.isEmpty() && !needsCheck(earlier)) return null;
-    Json answer = send(steps, false);
-    // An explanation reads the adjusted keys, which would end the sharing of their locks.
-    if (!answer.is("succeeded") && (!holders.isEmpty() || steps.stream().anyMatch(step -> step.has("amount")))) {
-      answer = send(steps, true);
-    }
+    Json answer = send(holders, steps, !steps.isEmpty());
     if (answer.is("succeeded")) return null;
-    Json cause = answer.object("failed");
-    Bytes key = cause.bytes("key");
-    // The explanation vouches for the read keys, but not for the scanned ranges.
-    if ("addition".equals(cause.text("by")) && (scanned.isEmpty() || send(List.of(), false).is("succeeded"))) {
-      String message = key + " is no number, or its sum would leave the bounds";
-      throw Kind.CONDITION_FAILED.error(message).naming(key, cause.item(key));
-    }
-    if (holders.containsKey(key) && !holders.get(key).equals(cause.bytes("value"))) {
-      throw Kind.LOCK_LOST.error("the lock " + key + " has expired or was deleted").naming(key, cause.item(key));
-    }
+    throwIfFinal();
     return answer.number("version");
   }
 
-  private Json send(List<Json> writes, boolean explain) {
+  /**
+   * Throws the error of a lock or an addition that fails at an instant at which all reads hold. This takes a second
+   * transaction, because a read of an adjusted key would end the sharing of its lock.
+   */
+  private void throwIfFinal() {
+    var added = new TreeSet<Bytes>();
+    for (Json step : steps) if (step.has("amount")) added.add(step.bytes("key"));
+    List<Bytes> keys = Stream.concat(holders.keySet().stream(), added.stream()).distinct().toList();
+    if (keys.isEmpty()) return;
+    Json answer = send(Map.of(), keys.stream().map(key -> Calls.operation("get", key, null)).toList(), false);
+    if (!answer.is("succeeded")) return;
+    Iterator<Json> results = answer.list("results").iterator();
+    for (Bytes key : keys) {
+      Optional<Item> current = results.next().item(key);
+      if (holders.containsKey(key) && !holders.get(key).equals(current.map(Item::value).orElse(null))) {
+        throw Kind.LOCK_LOST.error("the lock " + key + " has expired or was deleted").naming(key, current);
+      }
+      if (added.contains(key) && replay(key, current).hasFailed) {
+        String message = key + " is no number, or its sum would leave the bounds";
+        throw Kind.CONDITION_FAILED.error(message).naming(key, current);
+      }
+    }
+  }
+
+  /** Runs operations on the condition that the guarded keys have these values, and that all reads hold. */
+  private Json send(Map<Bytes, Bytes> guards, List<Json> operations, boolean isWrite) {
     List<Json> conditions = new ArrayList<>();
-    holders.forEach((key, holder) -> conditions.add(new Json().with("key64", key).with("value64", holder)));
+    guards.forEach((key, holder) -> conditions.add(new Json().with("key64", key).with("value64", holder)));
     reads.forEach((key, item) -> conditions.add(new Json().with("key64", key)
         .with(item.isPresent() ? "version" : "absent", item.isPresent() ? item.get().version() : true)));
-    Json request = new Json().with("op", "txn").with("if", conditions).with("then", writes).with("explain", explain);
-    return calls.run(request.with("scanned", scanned.stream().map(Range::json).toList()), !writes.isEmpty(), null);
+    Json request = new Json().with("op", "txn").with("if", conditions).with("then", operations);
+    return calls.run(request.with("scanned", scanned.stream().map(Range::json).toList()), isWrite);
   }
 }

@@ -10,7 +10,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.*;
 import java.util.concurrent.atomic.AtomicInteger;
-import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLSocketFactory;
 import tenon.TenonException.Kind;
 
 /** Sends requests to any node that answers, and repeats them so that a write runs once. Times are milliseconds. */
@@ -21,13 +21,14 @@ final class Transport {
   private static final double NODE_SHARE = 0.85;
   /** A node may close the connection of a larger request, which would leave the outcome unknown. */
   private static final int BODY_BYTES_MAX = 12 << 20;
-  private static final int UPLOAD_BYTES_PER_MILLI_MIN = 1_000, IDLE_CONNECTIONS_MAX = 256;
-  private static final int PAUSE_MAX = 100, CLOCK_LEAD_MAX = 900;
+  /** A node closes a connection after 120 idle seconds. A write on it would have an unknown outcome. */
+  private static final int IDLE_MAX = 100_000, IDLE_CONNECTIONS_MAX = 256;
+  private static final int UPLOAD_BYTES_PER_MILLI_MIN = 1_000, PAUSE_MAX = 100, CLOCK_LEAD_MAX = 900;
 
-  /** A target ends in {@code ?} or {@code &} if there is no body. A failed condition names {@code key}. */
-  record Request(String method, String target, String headers, Json body, boolean isWrite, Bytes key, long waits) {
+  /** Without a body, a target ends in {@code ?} or {@code &}. The node may hold the request for {@code waits}. */
+  record Request(String method, String target, String headers, Json body, boolean isWrite, long waits) {
     Request(String method, String target, boolean isWrite, long waits) {
-      this(method, target, "", null, isWrite, null, waits);
+      this(method, target, "", null, isWrite, waits);
     }
   }
 
@@ -36,19 +37,25 @@ final class Transport {
     Reply(TenonException error) { this(0, 0, 0, error, new Json(), null); }
   }
 
-  private record Node(URI url, BlockingDeque<Connection> idle) {
+  record Node(URI url, BlockingDeque<Connection> idle) {
+    Connection takeIdle() {
+      Connection each;
+      while ((each = idle.poll()) != null && now() - each.idleSince >= IDLE_MAX) each.close();
+      return each;
+    }
+
     void closeIdle() { for (Connection each = idle.poll(); each != null; each = idle.poll()) each.close(); }
   }
 
-  private final List<Node> nodes;
+  final List<Node> nodes;
   private final String token;
-  private final SSLContext tls;
+  private final SSLSocketFactory tls;
   private final AtomicInteger current = new AtomicInteger();
   private volatile long clockOffset;
   private volatile String lastDate = "";
   private volatile boolean isClosed;
 
-  Transport(List<URI> urls, String token, SSLContext tls) {
+  Transport(List<URI> urls, String token, SSLSocketFactory tls) {
     this.nodes = urls.stream().map(url -> new Node(url, new LinkedBlockingDeque<>(IDLE_CONNECTIONS_MAX))).toList();
     this.token = token;
     this.tls = tls;
@@ -80,11 +87,13 @@ final class Transport {
   /** Turns to the next node, unless another thread has already left {@code node}. */
   void leave(int node) { current.compareAndSet(node, (node + 1) % nodes.size()); }
 
+  Reply send(Request request, long deadline) { return send(request, deadline, PATIENCE_MAX); }
+
   /** Repeats a request until it has a definite answer, or until the deadline. */
-  Reply send(Request request, long deadline) {
-    UUID key = request.isWrite ? newKey() : null;
-    long patience = PATIENCE;
-    boolean isInDoubt = false;
+  Reply send(Request request, long deadline, long patienceMax) {
+    long patience = Math.min(PATIENCE, patienceMax), keyOffset = clockOffset;
+    UUID key = request.isWrite ? newKey(keyOffset) : null;
+    boolean isInDoubt = false, mayRenewKey = request.isWrite;
     TenonException error = null;
     for (int failures = 0, refusals = 0; ; failures++) {
       int node = current.get();
@@ -96,15 +105,16 @@ final class Transport {
       if ((error = reply.error) == null) return reply;
       if (reply.status == 412) throw error; // This is also the outcome of all earlier attempts.
       isInDoubt |= request.isWrite && error.outcome() == TenonException.Outcome.UNKNOWN;
-      if (key != null && !isInDoubt && key.getMostSignificantBits() >>> 16 > clusterTime() + CLOCK_LEAD_MAX) {
-        key = newKey();
+      if (reply.status == 422 && keyOffset > clockOffset && mayRenewKey && !isInDoubt) {
+        key = newKey(clockOffset);
+        mayRenewKey = false;
         continue;
       }
       boolean isFinal = reply.status != 0 && reply.status != 429 && reply.status != 503 && reply.status != 504;
       if (isFinal || error.kind() == Kind.DENIED && ++refusals == nodes.size()) break;
       // A node that answers may wait for an election, and the next node may be the lost one.
       if (reply.status == 0 || failures > 0 && reply.status != 429) leave(node);
-      if (now() - start > patience / 2) patience = Math.min(patience * 3 / 2, PATIENCE_MAX);
+      if (now() - start > patience / 2) patience = Math.min(patience * 3 / 2, patienceMax);
       long pause = Math.max(reply.json.number("retryAfterMs"), pauseAfter(failures));
       if (now() + pause >= deadline) break;
       pause(pause);
@@ -125,7 +135,7 @@ final class Transport {
         + "\r\nAuthorization: Bearer " + token + "\r\nContent-Type: application/json\r\n" + request.headers
         + (key == null ? "" : "Idempotency-Key: " + key + "\r\n")
         + "Content-Length: " + body.length + "\r\n\r\n";
-    Connection connection = node.idle.poll();
+    Connection connection = node.takeIdle();
     try {
       if (connection == null) connection = new Connection(node.url, tls, (int) patience);
     } catch (IOException cause) {
@@ -139,13 +149,16 @@ final class Transport {
       if (connection.header("content-type").startsWith("text/event-stream")) {
         return new Reply(place, sentAt, status, null, new Json(), connection);
       }
-      Json json = Json.parse(connection.body().toString());
+      Json json = Json.parse(connection.bodyUpTo(Connection.END));
       if (!json.is("ok") && !json.has("outcome")) throw new IOException("status " + status + " without Tenon's JSON");
-      if (status != 503) setClock(connection.header("date")); // A starting node does not know the cluster's time.
+      // A starting node does not know the cluster's time. A refused key can follow a jump of the client's clock.
+      String date = connection.header("date");
+      if (status == 422 || status != 503 && !date.equals(lastDate)) setClock(date);
+      connection.idleSince = now();
       boolean isLast = connection.header("connection").equalsIgnoreCase("close");
       if (isLast || !node.idle.offerFirst(connection)) connection.close();
       if (isClosed) node.closeIdle();
-      return new Reply(place, sentAt, status, json.is("ok") ? null : TenonException.of(json, request.key), json, null);
+      return new Reply(place, sentAt, status, json.is("ok") ? null : TenonException.of(json, request.body), json, null);
     } catch (IOException cause) {
       connection.close();
       node.closeIdle();
@@ -154,11 +167,8 @@ final class Transport {
     }
   }
 
-  private long clusterTime() { return System.currentTimeMillis() + clockOffset; }
-
   /** Keeps the time of new keys within the second that the header Date names. */
   private void setClock(String date) {
-    if (date.equals(lastDate)) return;
     try {
       Instant second = DateTimeFormatter.RFC_1123_DATE_TIME.parse(date, Instant::from);
       long least = second.toEpochMilli() - System.currentTimeMillis();
@@ -169,10 +179,10 @@ final class Transport {
     }
   }
 
-  /** Returns a new idempotency key. Source: RFC 9562, section 5.7. */
-  private UUID newKey() {
+  /** Returns an idempotency key with the cluster's time. Source: RFC 9562, section 5.7. */
+  private static UUID newKey(long clockOffset) {
     UUID random = UUID.randomUUID();
-    long high = clusterTime() << 16 | 0x7000 | random.getMostSignificantBits() & 0xFFF;
+    long high = (System.currentTimeMillis() + clockOffset) << 16 | 0x7000 | random.getMostSignificantBits() & 0xFFF;
     return new UUID(high, random.getLeastSignificantBits());
   }
 }

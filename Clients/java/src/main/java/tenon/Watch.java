@@ -1,8 +1,6 @@
 package tenon;
 
-import java.io.ByteArrayOutputStream;
 import java.io.IOException;
-import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Optional;
 
@@ -28,7 +26,6 @@ public final class Watch implements AutoCloseable {
 
   private final Calls calls;
   private final String target;
-  private ByteBuffer unread;
   private volatile Transport.Reply reply;
   private volatile String position;
   private volatile boolean isClosed;
@@ -68,8 +65,7 @@ public final class Watch implements AutoCloseable {
       if (reply == null) {
         if (deadline == 0) deadline = calls.end();
         String headers = position == null ? "" : "Last-Event-ID: " + position + "\r\n";
-        reply = calls.transport().send(new Transport.Request("GET", target, headers, null, false, null, 0), deadline);
-        unread = ByteBuffer.allocate(0);
+        reply = calls.transport().send(new Transport.Request("GET", target, headers, null, false, 0), deadline);
       }
       Json message = isClosed || Thread.currentThread().isInterrupted() ? new Json() : readEvent(reply.stream());
       if (message.is("ok")) {
@@ -85,29 +81,17 @@ public final class Watch implements AutoCloseable {
   }
 
   /** Returns an empty object if the stream breaks. Only an empty line completes an event. */
-  private Json readEvent(Connection stream) {
+  private static Json readEvent(Connection stream) {
+    if (stream == null) return new Json();
     try {
-      String data = null;
-      for (String line = readLine(stream); data == null || !line.isEmpty(); line = readLine(stream)) {
+      stream.allowSilence(SILENCE_MILLIS_MAX);
+      for (String data = null; ; ) {
+        String line = stream.bodyUpTo('\n');
         if (line.startsWith("data:")) data = line.substring("data:".length());
+        if (line.isEmpty() && data != null) return Json.parse(data);
       }
-      return Json.parse(data);
     } catch (IOException broken) {
       return new Json();
-    }
-  }
-
-  private String readLine(Connection stream) throws IOException {
-    var line = new ByteArrayOutputStream();
-    while (true) {
-      while (unread.hasRemaining()) {
-        byte each = unread.get();
-        if (each == '\n') return new Bytes(line.toByteArray()).toString();
-        line.write(each);
-      }
-      byte[] piece = stream == null ? null : stream.allowingSilence(SILENCE_MILLIS_MAX).piece();
-      if (piece == null) throw new IOException("the stream has ended");
-      unread = ByteBuffer.wrap(piece);
     }
   }
 
