@@ -52,7 +52,7 @@ struct SettingDrawing {
         setting[.memtableKibibytes] = pick(32, 256, 4_096, 32_768)
         if draws.below(2) == 0 { setting[.valueBytes] = 1 << (10 + Int(draws.below(13))) }
         // A tablet computes the sums of additions, so they have no padding.
-        if scenario.workloads == [PaydayWorkload.name] { setting[.valueBytes] = nil }
+        if scenario.workloads.contains(PaydayWorkload.name) { setting[.valueBytes] = nil }
         if draws.below(4) == 0 { setting[.keyBytes] = pick(100, 2_000, 20_000, 65_536) }
         if draws.below(2) == 0 {
             let nodeCount = scenario.nodeCount + max(scenario.spareCount, 2)
