@@ -253,6 +253,25 @@ class HTTP(DriverTest):
             eventually(lambda driver=driver: driver.ask("isHeld") is False, what="the holder notices the loss")
             self.assert_fails(driver.ask("end"), "lockLost", "unknown")
 
+    def test_a_holder_learns_that_its_release_is_denied(self) -> None:
+        proxy = self.proxy(lambda _: refusal(403, "denied") if b"DELETE " in proxy.requests else None)
+        for driver in self.drivers():
+            proxy.requests.clear()
+            driver.connect(self.cluster, endpoints=[proxy.url])
+            self.assertIsInstance(driver.ask("lock", key=f"held/{driver.name}", leaseMs=600_000, waitMs=PATIENCE * 1000), str)
+            self.assertIn("'denied'", str(driver.ask("end")))
+
+    def test_python_refuses_a_function_that_does_not_run_when_it_is_called(self) -> None:
+        program = """if True:
+            import sys, tenon, unittest
+            keys = tenon.Client(sys.argv[1:2], token=sys.argv[2]).keyspace("default")
+            async def coroutine(tx):
+                tx.put("never", "1")
+            for work in coroutine, lambda tx: (tx.put(key, "1") for key in "ab"):
+                unittest.TestCase().assertRaises(TypeError, keys.transaction, work)
+                unittest.TestCase().assertRaises(TypeError, keys.once, "unused", 1, work)"""
+        run(sys.executable, "-c", program, self.cluster.origins["n1"], self.cluster.admin, cwd=SOURCES["Python"])
+
     def test_a_forked_python_process_has_its_own_connections(self) -> None:
         program = """if True:
             import os, sys, tenon

@@ -74,7 +74,7 @@ class Operations(ClusterTest):
         version = self.op(op="snapshot", of=[{"prefix": "z"}, {"prefix": "a"}])["version"]
         self.op(op="txn", then=[put("a", "new"), put("z2", "new")])
         self.assertEqual(self.values("a", at=version) + self.values("z", at=version), ["old", "old"])
-        self.assertEqual(self.values("z", at=self.pipe(op="snapshot")["version"]), ["old", "new"])
+        self.assertEqual(self.values("z", at=self.pipe(op="snapshot", of=[])["version"]), ["old", "new"])
 
     def test_repeated_appends_run_once_and_keep_their_order(self) -> None:
         for number in range(5):

@@ -1,12 +1,11 @@
 """Locks that a thread renews."""
 
-import contextlib
 import math
 import threading
 import time
 from typing import Self
 
-from ._errors import Conflict, LockLost, Outcome, TenonError
+from ._errors import Conflict, Denied, LockLost, Outcome, TenonError
 from ._reads import Calls
 from ._transport import Reply, Request
 from ._values import milliseconds
@@ -45,15 +44,18 @@ class Lock:
         return not is_over and time.monotonic() < self._lease_end()
 
     def release(self) -> None:
-        """Releases the lock. Raises `LockLost` if the lock was not renewed in time."""
+        """Releases the lock. Raises `LockLost` if it was not renewed in time, and `Denied` if it may stay."""
         if self._is_released.is_set():
             return
         was_held = self.is_held
         self._is_released.set()
         request = Request("DELETE", self._path, {"holder": self.holder}, is_write=True)
-        # If the request fails, the lock expires by itself.
-        with contextlib.suppress(TenonError):
+        try:
             self._calls.transport.send(request, self._calls.end())
+        except TenonError as error:
+            # The lock expires by itself, except under a legal hold.
+            if isinstance(error, Denied):
+                raise
         if not was_held:
             message = f"the lock {self.key!r} was not renewed in time"
             raise LockLost(message, Outcome.UNKNOWN) from self._loss
@@ -64,7 +66,7 @@ class Lock:
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         try:
             self.release()
-        except LockLost:
+        except (LockLost, Denied):
             if kind is None:
                 raise
 

@@ -9,6 +9,7 @@ import base64
 import contextlib
 import dataclasses
 import hashlib
+import inspect
 import itertools
 import json
 import re
@@ -246,6 +247,8 @@ def run(calls: Calls, work: Callable[[Transaction], Result]) -> Result:
         failure: Exception | None = None
         try:
             result = work(tx)
+            if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
+                raise TypeError("a transaction's function cannot be async or return a generator")
         except Exception as error:
             if isinstance(error, HistoryGone) and earlier is not None:
                 earlier = at = None

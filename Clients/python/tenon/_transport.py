@@ -77,7 +77,7 @@ class Transport:
         self._nodes = [urllib.parse.urlsplit(endpoint) for endpoint in endpoints]
         schemes = ("https",) if tls else ("http", "https")
         if not self._nodes or not all(n.scheme in schemes and n.hostname for n in self._nodes):
-            raise ValueError(f"the endpoints {endpoints} must be URLs of {' or '.join(schemes)}")
+            raise ValueError(f"the endpoints {endpoints} must be a list of URLs of {' or '.join(schemes)}")
         if not (token.isascii() and token.isprintable()):
             raise ValueError("the token has a character that no token has")
         if tls is None and any(node.scheme == "https" for node in self._nodes):

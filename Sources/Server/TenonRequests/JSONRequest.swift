@@ -108,7 +108,8 @@ extension JSONRequest {
                 at: try json.version("at"), after: try json.text("after").map(cursor))
         case "snapshot":
             try accept(["of"])
-            return .snapshot(json["of"] == nil ? [.everything] : try json.ranges("of"))
+            let ranges = try json.ranges("of")
+            return .snapshot(ranges.isEmpty ? [.everything] : ranges)
         case "txn":
             try accept(["if", "scanned", "then", "else", "explain"])
             return try transaction(json)

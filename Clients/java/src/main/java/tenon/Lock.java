@@ -60,7 +60,7 @@ public final class Lock implements AutoCloseable {
   /** Whether the lease still runs, as far as this process knows. */
   public boolean isHeld() { return !isClosed && loss == null && Transport.now() < leaseEnd(); }
 
-  /** Releases the lock. Fails as LOCK_LOST if the lock was not renewed in time. */
+  /** Releases the lock. Fails as LOCK_LOST if it was not renewed in time, and as DENIED if it may stay. */
   @Override public synchronized void close() {
     if (isClosed) return;
     var lost = isHeld() ? null : new TenonException(Kind.LOCK_LOST, "the lock was not renewed in time", loss);
@@ -70,9 +70,11 @@ public final class Lock implements AutoCloseable {
     try {
       calls.transport().send(new Request("DELETE", target(calls, key, "holder=" + holder()), true, 0), calls.end());
     } catch (TenonException error) {
-      loss = error; // The lock expires by itself.
+      // The lock expires by itself, except under a legal hold.
+      if (error.kind() == Kind.DENIED) throw error;
+    } finally {
+      if (wasInterrupted) Thread.currentThread().interrupt();
     }
-    if (wasInterrupted) Thread.currentThread().interrupt();
     if (lost != null) throw lost.inDoubt(true);
   }
 
