@@ -48,6 +48,19 @@ import Testing
         #expect(!running.isEmpty && admission.runningCost == 0)
     }
 
+    @Test func `a stopped queue sends no client away for longer than its requests can wait`() {
+        var admission = Admission<Int>(waitMax: .milliseconds(200), windowMin: 8)
+        let flow = admission.flow(of: "a", on: ConnectionID(1), in: KeyspaceID(1), isWrite: false)
+        #expect(admission.start(32, in: flow, now: .zero) != nil)
+        for item in 0..<9 {
+            _ = admission.enqueue(item, cost: 32, in: flow, timeout: .seconds(5), now: .zero)
+        }
+        let later = Instant.zero + .milliseconds(150)
+        #expect(admission.takeStartable(now: later).isEmpty)
+        let excess = admission.enqueue(9, cost: 1, in: flow, timeout: .seconds(5), now: later)
+        #expect(excess?.wait == .milliseconds(500))
+    }
+
     private func cost(of operation: Operation) throws -> Int {
         let body = RequestBody.write(command: Bytes(Command(operation: operation).encoded()))
         return try #require(body.admissionCost)

@@ -175,7 +175,8 @@ struct Admission<Item> {
             for: flows.all[flow].waitingCost,
             slowest: period * 2 / flows.share(of: flow, in: window.size))
         let isOverRate = forRate > .zero && (hasSpace(flow, borrowing: .max) || forRate > forSpace)
-        return Excess(wait: isOverRate ? forRate : forSpace, isOverRate: isOverRate)
+        // A queue that an outage has stopped seems endless, but its requests expire within a period.
+        return Excess(wait: isOverRate ? forRate : min(forSpace, period), isOverRate: isOverRate)
     }
 
     /// Frees the place of a request.
