@@ -107,13 +107,14 @@ struct SettingsTests {
             node.blockCacheBytes, node.writeMemoryBytesMax, node.requestBytesMax,
             node.answerBytesMax, settings.memory.incompleteFrameBytes,
         ]
-        #expect(shares.map { $0 >> 20 } == [64, 224, 56, 56, 56])
+        #expect(shares.map { $0 >> 20 } == [64, 214, 56, 56, 56])
         #expect(try MemoryBudget(totalBytes: 2 << 30, cacheBytes: nil) == .standard)
     }
 
     @Test func `the smallest budget is that of the smallest container`() throws {
         let given = try MemoryBudget(totalBytes: 128 << 20, cacheBytes: nil, limitBytes: 256 << 20)
         #expect(try given == MemoryBudget(totalBytes: nil, cacheBytes: nil, limitBytes: 256 << 20))
+        #expect(given.writeBytes >> 20 == 35 && MemoryBudget.standard.writeBytes >> 20 == 896)
     }
 
     @Test func `sizes are bytes, or have a unit`() async throws {

@@ -6,10 +6,13 @@
 ///     1  requests without an answer       ½  replicas: indexes, sessions and recent changes
 ///     1  incomplete frames of clients     ¼  values of HTTP requests, ¼ the program and merges
 ///
-/// Larger indexes and sessions take their memory from the cache and the memtables.
+/// Larger indexes and sessions take their memory from the cache and the memtables. In a small
+/// budget, the program and merges take theirs from the memtables.
 struct MemoryBudget: Hashable, Sendable {
     /// The smallest part, in bytes. It holds the largest write.
     private static let partBytesMin = 14 << 20
+    /// The memory that the program and a merge need with any budget, in bytes.
+    private static let programBytes = 24 << 20
 
     /// The budget of a node without settings for its memory: 2 GiB.
     static let standard = MemoryBudget(cacheBytes: 256 << 20, partBytes: 224 << 20)
@@ -19,7 +22,7 @@ struct MemoryBudget: Hashable, Sendable {
     /// The memory at which the kernel ends or slows the process; nil without a limit.
     private var limitBytes: Int?
 
-    var writeBytes: Int { 4 * partBytes }
+    var writeBytes: Int { 4 * partBytes - max(0, Self.programBytes - partBytes / 4) }
     var requestBytes: Int { partBytes }
     var incompleteFrameBytes: Int { partBytes }
     var replicaBytes: Int { partBytes / 2 }
