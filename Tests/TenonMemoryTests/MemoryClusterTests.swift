@@ -107,9 +107,8 @@ import Testing
                     }
                 }
                 // The event loop can still be in the task that has answered the stop.
-                for _ in 0..<60_000 where nodes != nil {
-                    try await Task.sleep(for: .milliseconds(10))
-                }
+                let end = ContinuousClock.now + .seconds(600)
+                while nodes != nil, ContinuousClock.now < end { await Task.yield() }
                 #expect(nodes == nil)
             }
             #expect(loops[0] === loops[1])
