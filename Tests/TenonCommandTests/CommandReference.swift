@@ -121,7 +121,8 @@ struct CommandReference {
 
     private static func row(of argument: Argument) -> String {
         let value = argument.valueName ?? "value"
-        let name = argument.names?.first.map { ($0.kind == "long" ? "--" : "-") + $0.name }
+        let name = argument.names?.map { ($0.kind == "long" ? "--" : "-") + $0.name }
+            .joined(separator: ", ")
         let usage =
             switch argument.kind {
             case "positional": "<\(value)>"

@@ -35,7 +35,7 @@ struct Snapshot: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Restore a snapshot into a keyspace that has never had a key.",
             discussion: """
-                Keys keep their revisions and leases, and each lease begins its lifetime anew. \
+                Keys keep their revisions and leases, and each lease begins its TTL anew. \
                 Gateways wait until the restore is complete. After an interruption, repeat it.
                 """)
 

@@ -35,7 +35,7 @@ struct Serve: AsyncParsableCommand {
             """)
 
     @Option(help: "The name of the node, unique in the cluster.") var name: String?
-    @Option(help: "The data folder; the node creates it.") var data: String?
+    @Option(help: "The data directory; the node creates it.") var data: String?
     @Option(help: "Up to 4 addresses for clients and other nodes: HOST:PORT,[IPV6]:PORT,…")
     var listen: String?
     @Option(help: "All founders: NAME=HOST:PORT,… Equal at first; later, addresses may change.")
@@ -52,7 +52,7 @@ struct Serve: AsyncParsableCommand {
     var nodeCerts: String?
     @Option(help: "The master key for encryption at rest: file:PATH or command:PROGRAM.")
     var masterKey: String?
-    @Option(help: "An earlier master key, which opens the data folder until `tenon key rewrap`.")
+    @Option(help: "An earlier master key, which opens the data directory until `tenon key rewrap`.")
     var oldMasterKey: String?
     @Option(help: "Join at these nodes, if there is no token or its addresses are old: HOST:PORT,…")
     var join: String?
@@ -88,7 +88,7 @@ struct Serve: AsyncParsableCommand {
     var queueWait: String?
     @Option(help: "The pause between slow comparisons of all replicas, or never (default: 7d).")
     var compareEvery: String?
-    @Flag(help: "Compress log entries on full lines. Their lengths can then reveal values.")
+    @Flag(help: "Compress log entries on full WAN links. Their lengths can then reveal values.")
     var compressLinks = false
     @Flag(help: "Send each entry to all followers at once, not only to the fastest quorum.")
     var replicateAtOnce = false
@@ -131,7 +131,7 @@ struct Serve: AsyncParsableCommand {
     @Flag(help: "Use no TLS and no audit log, and take every client for admin. Only on loopback.")
     var insecure = false
     @Flag(help: "Allow core dumps, which contain keys and values.") var allowCoreDumps = false
-    @Flag(help: "Accept a data folder in memory (tmpfs).")
+    @Flag(help: "Accept a data directory in memory (tmpfs).")
     var allowVolatile = false
     @Flag(help: "Accept `tenon drill inject`. Only for tests.")
     var enableFaultInjection = false

@@ -10,12 +10,12 @@ struct Add: AsyncParsableCommand {
         discussion: """
             The addition is atomic, and a key without a value counts as 0. The exit code is 1 if \
             the value is no whole number, or if the sum would leave its bounds. Without an option \
-            for the lifetime, the sum does not expire.
+            for the TTL, the sum does not expire.
 
             EXAMPLES
               tenon add visits 1
               tenon add alice -30 --min 0
-              tenon add logins/alice 1 --expires-in 1m --keep-lifetime
+              tenon add logins/alice 1 --ttl 1m --keep-ttl
             """)
 
     @OptionGroup var options: KeyspaceOptions
@@ -25,10 +25,13 @@ struct Add: AsyncParsableCommand {
     @Option(parsing: .unconditional, help: ArgumentHelp("The highest sum.", valueName: "n"))
     var max: Int64?
     @Option(
+        name: [.customLong("ttl"), .long],
         help: .time("Delete the sum after this time: 500ms, 30s, 2h."),
         transform: TimeOption.lifetime)
     var expiresIn: TimeSpan?
-    @Flag(help: "Keep the lifetime of the current value, if it has one.")
+    @Flag(
+        name: [.customLong("keep-ttl"), .long],
+        help: "Keep the TTL of the current value, if it has one.")
     var keepLifetime = false
     @Flag(help: "Print JSON.")
     var json = false

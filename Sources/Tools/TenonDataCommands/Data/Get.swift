@@ -18,7 +18,7 @@ struct Get: AsyncParsableCommand {
             EXAMPLES
               tenon get alice
               tenon get alice --json
-              tenon get session/4711 --lifetime
+              tenon get session/4711 --ttl
               tenon get alice --stale-within 2s --locality city=shanghai,dc=sh1
               tenon get alice --stale
             """)
@@ -30,7 +30,9 @@ struct Get: AsyncParsableCommand {
         help: ArgumentHelp("Read the value that was current at this version.", valueName: "version")
     )
     var at: UInt64?
-    @Flag(help: "Also print the remaining lifetime: to standard error, or as \"expiresInMs\".")
+    @Flag(
+        name: [.customLong("ttl"), .long],
+        help: "Also print the remaining TTL: to standard error, or as \"expiresInMs\".")
     var lifetime = false
     @Flag(help: "Print JSON.")
     var json = false
@@ -38,7 +40,7 @@ struct Get: AsyncParsableCommand {
     var key: String
 
     func validate() throws {
-        try require(!lifetime || at == nil, "Use only one of --lifetime and --at.")
+        try require(!lifetime || at == nil, "Use only one of --ttl (--lifetime) and --at.")
     }
 
     /// Reads the key, and prints the notes that belong to the value.

@@ -16,7 +16,7 @@ struct Put: AsyncParsableCommand {
             EXAMPLES
               tenon put alice 100
               tenon put alice 90 --if-value 100
-              tenon put session/4711 alice --expires-in 30s
+              tenon put session/4711 alice --ttl 30s
               gzip -c notes | base64 -w0 | tenon put bm90ZXM= - --base64
             """)
 
@@ -24,6 +24,7 @@ struct Put: AsyncParsableCommand {
     @OptionGroup var form: ByteForm
     @OptionGroup var condition: ConditionOptions
     @Option(
+        name: [.customLong("ttl"), .long],
         help: .time("Delete the value after this time: 500ms, 30s, 2h."),
         transform: TimeOption.lifetime)
     var expiresIn: TimeSpan?

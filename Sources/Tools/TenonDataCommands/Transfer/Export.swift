@@ -13,7 +13,7 @@ struct Export: AsyncParsableCommand {
             in the order of their keys. An export may take up to the nodes' --scan-retention, \
             whose default grows with the cluster.
 
-            Each format holds all bytes, and the end of each lifetime as expiresAt. CSV is for \
+            Each format holds all bytes, and the end of each TTL as expiresAt. CSV is for \
             spreadsheets: an apostrophe precedes each cell that could run as a formula. \
             `tenon import` removes it.
 
@@ -26,7 +26,7 @@ struct Export: AsyncParsableCommand {
     @OptionGroup var options: KeyspaceOptions
     @Option(help: "The format. ndjson is JSON Lines, and json is an array.")
     var format = TransferFormat.ndjson
-    @Flag(help: "Omit the lifetimes.")
+    @Flag(name: [.customLong("no-ttl"), .long], help: "Omit the TTLs.")
     var noLifetimes = false
     @Option(help: "Export only keys with this prefix.")
     var prefix: String?

@@ -46,7 +46,9 @@ struct FileOptions: ParsableArguments {
     var records: String?
     @Option(help: ArgumentHelp("Ignore the first lines, such as a title.", valueName: "n"))
     var skipLines = 0
-    @Flag(help: "Ignore expiresAt, so that no value expires.")
+    @Flag(
+        name: [.customLong("no-ttl"), .long],
+        help: "Ignore expiresAt, so that no value expires.")
     var noLifetimes = false
 
     private var delimiterBytes: [UInt8]? {

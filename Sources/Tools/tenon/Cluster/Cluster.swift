@@ -221,7 +221,7 @@ struct ClusterRestart: AsyncParsableCommand {
         discussion: """
             Each node starts with its earlier settings. The command returns when the nodes accept \
             connections and have met their reachable peers. If all nodes of the cluster run then, \
-            it also waits until the cluster serves. To replace a node whose folder is refused, see \
+            it also waits until the cluster serves. To replace a node whose data is refused, see \
             `tenon cluster remove --help`.
 
             EXAMPLES

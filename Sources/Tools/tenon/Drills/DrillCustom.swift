@@ -88,7 +88,7 @@ struct CustomDrillOptions: ParsableArguments {
 
     @Option(
         help: .time(
-            "The longest wait for a switch-over, and for a whole cluster after the repair "
+            "The longest wait for a switch-over, and for a healthy cluster after the repair "
                 + "(default: 5m)."))
     var recoveryTimeout: TimeOption?
 
@@ -227,8 +227,8 @@ struct DrillFinish: AsyncParsableCommand {
         abstract: "Clean up after an unfinished `drill run custom`.",
         discussion: """
             The command makes sure that the drill has ended, reverses its switch-over and its \
-            lifts, waits for a whole cluster, and drops the temporary keyspace. It works from any \
-            machine. If nodes are still lost, it shows the drill's repair, but runs only the \
+            lifts, waits for a healthy cluster, and drops the temporary keyspace. It works from \
+            any machine. If nodes are still lost, it shows the drill's repair, but runs only the \
             command that you give.
             """,
         example: "tenon drill finish --heal ./mend.sh")
@@ -239,7 +239,7 @@ struct DrillFinish: AsyncParsableCommand {
         help: ArgumentHelp("Run this repair, with the drill's variables.", valueName: "command"))
     var heal: String?
 
-    @Option(help: .time("The longest wait for a whole cluster (default: 10s; after --heal, 5m)."))
+    @Option(help: .time("The longest wait for a healthy cluster (default: 10s; after --heal, 5m)."))
     var recoveryTimeout: TimeOption?
 
     @Flag(help: "Print JSON.")

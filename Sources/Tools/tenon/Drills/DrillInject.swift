@@ -151,7 +151,7 @@ struct InjectDisk: AsyncParsableCommand {
     @OptionGroup var options: FaultOptions
     @Option(help: "The additional time of each sync, at most 60s.") var stall: TimeOption?
     @Flag(help: "Let no write and no sync end.") var hang = false
-    @Flag(help: "Fail the next write or sync. If the log is hit, the process ends.")
+    @Flag(help: "Fail the next write or sync. If the log is hit, the process exits.")
     var fail = false
     @Flag(help: "Report a full disk.") var fill = false
     @Flag(help: "Affect only the log, not the tables.") var logOnly = false

@@ -46,7 +46,7 @@ struct KeyCommand: AsyncParsableCommand {
         @OptionGroup var change: KeyChangeOptions
         @Option(help: "aes-256-gcm or sm4-gcm (default: the present cipher, or aes-256-gcm).")
         var cipher: String?
-        @Flag(help: "Go on although nodes are down. They end if they return without a key.")
+        @Flag(help: "Go on although nodes are down. They exit if they return without a key.")
         var allowDown = false
 
         private var chosen: Cipher? { Cipher.allCases.first { $0.name == cipher?.lowercased() } }

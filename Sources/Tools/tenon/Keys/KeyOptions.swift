@@ -11,7 +11,7 @@ import TenonWire
 /// The master key of a command that opens the data folders of stopped nodes.
 struct MasterKeyOption: ParsableArguments {
     @Option(
-        help: "For encrypted folders: file:PATH or command:PROGRAM (default: TENON_MASTER_KEY).")
+        help: "For encrypted data: file:PATH or command:PROGRAM (default: TENON_MASTER_KEY).")
     var masterKey: String?
 
     /// Returns nil if no master key is named.

@@ -50,10 +50,10 @@ struct PurgeCommand: AsyncParsableCommand {
 
     struct Verify: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Check a certificate of destruction, and search folders for remains.",
+            abstract: "Check a certificate of destruction, and search directories for remains.",
             discussion: """
-                The command needs no cluster, and changes no file. In the folder of a node, it \
-                looks for keys of the keyspace, which needs the master key. In all folders, it \
+                The command needs no cluster, and changes no file. In a data directory, it \
+                looks for keys of the keyspace, which needs the master key. In all paths, it \
                 searches for the canary, also in the compressed parts of logs, tables and backups. \
                 It decrypts with the keys of the given nodes, and names the files that stay closed. \
                 In a backup, it also looks for the keyspace's wrapped keys.
@@ -71,7 +71,7 @@ struct PurgeCommand: AsyncParsableCommand {
         @OptionGroup var master: MasterKeyOption
         @Option(help: .file("The trusted CAs (default: those of --certs)."))
         var authorities: String?
-        @Option(parsing: .singleValue, help: "A folder of a node or a backup. May be repeated.")
+        @Option(parsing: .singleValue, help: "A data directory or a backup. May be repeated.")
         var data: [String] = []
         @Option(help: "A text that the keyspace contained.") var canary: String?
         @Flag(help: "Print JSON.") var json = false

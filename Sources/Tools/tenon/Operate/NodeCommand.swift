@@ -104,7 +104,7 @@ extension NodeCommand {
             abstract: "Wait until a node is ready, for example after its restart.",
             discussion: """
                 A ready node reaches a majority, and has every replica that is assigned to it. \
-                Each is whole, and has all writes from before this command. \
+                Each is healthy, and has all writes from before this command. \
                 A drained node is never ready.
                 """,
             example: "tenon node wait n2")

@@ -11,7 +11,7 @@ extension TabletCommand {
             abstract: "Merge a small tablet into the tablet before it.",
             discussion: """
                 Name the tablet by its number, or by its keyspace and its first key. The tablet \
-                may have up to 64 MiB. Its values, history and lifetimes are copied while it \
+                may have up to 64 MiB. Its values, history and TTLs are copied while it \
                 serves, and its requests wait only for the last step.
 
                 Tablets from splits by size or by load merge by themselves. Use this command for \

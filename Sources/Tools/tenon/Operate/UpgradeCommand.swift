@@ -48,7 +48,7 @@ struct UpgradeCommand: AsyncParsableCommand {
 
     struct Status: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show the release and the logic version of each node.",
+            abstract: "Show the release and the cluster version of each node.",
             example: "tenon upgrade status --json")
 
         @OptionGroup var connection: ConnectionOptions
@@ -62,7 +62,7 @@ struct UpgradeCommand: AsyncParsableCommand {
 
     struct Finish: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Raise the logic version. Afterwards, the old program no longer starts.",
+            abstract: "Raise the cluster version. Afterwards, the old program no longer starts.",
             discussion: """
                 Every member must answer, and must run the new program. New features work only \
                 after this command.

@@ -9,9 +9,9 @@ import TenonText
 struct RecoverApply: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "apply",
-        abstract: "Apply a plan to the data folders of the survivors.",
+        abstract: "Apply a plan to the data directories of the survivors.",
         discussion: """
-            Apply the plan to the folder of every survivor, because all survivors begin the new \
+            Apply the plan on every survivor, because all survivors begin the new \
             epoch. If the command is interrupted, run it again: the node does not start before the \
             plan is complete.
 
@@ -20,11 +20,11 @@ struct RecoverApply: AsyncParsableCommand {
                 --confirm 'recover 0123456789abcdef0123456789abcdef losing n1,n3,n4'
             """)
 
-    @Argument(help: "The file that `tenon recover plan` wrote, or DIR/recovery of a folder.")
+    @Argument(help: "The file that `tenon recover plan` wrote, or DIR/recovery of a survivor.")
     var plan: String
 
     @Option(
-        parsing: .singleValue, help: "The data folder of a survivor. The option may be repeated.")
+        parsing: .singleValue, help: "The data directory of a survivor. May be repeated.")
     var data: [String]
 
     @OptionGroup var master: MasterKeyOption

@@ -30,7 +30,7 @@ struct RecoverCommand: AsyncParsableCommand {
               tenon recover apply plan.json --data /var/lib/tenon           # on each survivor
 
             The exit code is 1 if there is nothing to recover, 2 if the command changed nothing, and \
-            3 if it may have changed folders before it failed.
+            3 if it may have changed data directories before it failed.
             """,
         subcommands: [
             RecoverInspect.self, RecoverPlan.self, RecoverApprove.self, RecoverApply.self,

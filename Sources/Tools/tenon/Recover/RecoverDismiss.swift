@@ -10,18 +10,18 @@ import TenonTerminal
 struct RecoverDismiss: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "dismiss",
-        abstract: "Let a node start again that has met a higher epoch, or whose folder is old.",
+        abstract: "Let a node start again that has met a higher epoch, or whose data is old.",
         discussion: """
             A node stops for good when it meets a member of its cluster in a higher epoch, because a
             recovery may have gone on without it. Dismiss this only if no recovery took place in
-            this cluster. For example, somebody recovered a copy of the data folders in a laboratory
+            this cluster. For example, somebody recovered a copy of the data directories in a lab
             that reached this network. Disconnect the copy first, or the node stops again.
 
             If a recovery did take place, this command makes two clusters that both accept writes.
 
-            A node also stops for good if its folder was rolled back or cloned. Replace such a node,
-            or run `tenon recover` on the other nodes. Accept an old folder only if no other node
-            has its data, and stop all nodes first. The folder has forgotten votes and writes.
+            A node also stops for good if its data directory was rolled back or cloned. Replace it,
+            or run `tenon recover` on the other nodes. Accept an old directory only if no other node
+            has its data, and stop all nodes first. The directory has forgotten votes and writes.
 
             EXAMPLES
               tenon recover dismiss --data /var/lib/tenon --confirm 'no recovery took place'
@@ -31,7 +31,7 @@ struct RecoverDismiss: AsyncParsableCommand {
             The exit code is 1 if there is nothing to dismiss, and 2 if the command changed nothing.
             """)
 
-    @Option(help: "The data folder of the stopped node.")
+    @Option(help: "The data directory of the stopped node.")
     var data: String
 
     @OptionGroup var master: MasterKeyOption

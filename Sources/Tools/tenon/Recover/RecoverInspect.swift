@@ -10,9 +10,9 @@ import TenonText
 struct RecoverInspect: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "inspect",
-        abstract: "Report the contents of the survivors' data folders.",
+        abstract: "Report the contents of the survivors' data directories.",
         discussion: """
-            The nodes must be stopped. The command keeps all data, but writes to the folders: it makes
+            The nodes must be stopped. The command keeps all data, but writes to the disk: it makes
             the end of each log durable.
 
             EXAMPLE
@@ -21,7 +21,7 @@ struct RecoverInspect: AsyncParsableCommand {
             """)
 
     @Option(
-        parsing: .singleValue, help: "The data folder of a survivor. The option may be repeated.")
+        parsing: .singleValue, help: "The data directory of a survivor. May be repeated.")
     var data: [String]
 
     @OptionGroup var master: MasterKeyOption

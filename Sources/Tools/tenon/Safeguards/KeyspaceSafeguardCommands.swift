@@ -9,14 +9,15 @@ import TenonWire
 extension KeyspaceCommand {
     struct Lifetime: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Set the lifetime of new values whose writes name none.",
+            abstract: "Set the TTL of new values whose writes name none.",
             discussion: """
-                Existing values keep their lifetimes. The command needs the role security.
+                Existing values keep their TTLs. The command needs the role security.
 
                 EXAMPLES
-                  tenon keyspace lifetime sessions 30d
-                  tenon keyspace lifetime sessions none
-                """)
+                  tenon keyspace ttl sessions 30d
+                  tenon keyspace ttl sessions none
+                """,
+            aliases: ["ttl"])
 
         @OptionGroup var change: AccessChangeOptions
         @Argument(help: "The name of the keyspace.") var name: String
@@ -126,7 +127,7 @@ extension KeyspaceCommand {
     struct ListSafeguards: ClientCommand {
         static let configuration = CommandConfiguration(
             commandName: "safeguards",
-            abstract: "Show default lifetimes, legal holds and signatures.",
+            abstract: "Show default TTLs, legal holds and signatures.",
             example: "tenon keyspace safeguards --json")
 
         @OptionGroup var connection: ConnectionOptions

@@ -136,8 +136,8 @@ extension NodeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Print the token with which a new node joins.",
             discussion: """
-                The token is valid for 24 hours and one data folder. It contains a private key, so \
-                run `tenon cert renew NODE` when the node has joined.
+                The token is valid for 24 hours and one data directory. It contains a private key, \
+                so run `tenon cert renew NODE` when the node has joined.
 
                 With --replace, the new node takes the name of a member whose disk is lost, and may \
                 take its address. The old member leaves as soon as the new node joins. This also \

@@ -49,7 +49,7 @@ extension CertCommand {
         @OptionGroup var authority: AuthorityOptions
         @Option(help: "The list of `tenon serve --cluster`: NAME=HOST:PORT,…") var cluster: String?
         @Option(help: "The number of a member, from `tenon node list`.") var number: UInt32?
-        @Option(help: "A data folder whose certificate is replaced in place.") var data: String?
+        @Option(help: "A data directory whose certificate is replaced in place.") var data: String?
         @Option(
             name: .customLong("host"),
             help: "A host name or address for browsers. The option may be repeated.")
