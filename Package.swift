@@ -212,6 +212,12 @@ let tools: [Target] = [
             "TenonWire",
         ]),
     .target(
+        name: "TenonDeploy",
+        dependencies: [
+            "TenonAuthority", "TenonClient", "TenonCore", "TenonDirectory", "TenonNode",
+            "TenonOperations", "TenonSecurity", "TenonServer", "TenonText", "TenonWire",
+        ]),
+    .target(
         name: "TenonTerminal",
         dependencies: [
             "TenonAudit", "TenonBackup", "TenonClient", "TenonCore", "TenonLocalCluster",
@@ -232,7 +238,7 @@ let tools: [Target] = [
             "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonDrills",
             "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText", "TenonBackup",
             "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire", "TenonCore",
-            "TenonReports", "TenonFolders", .argumentParser, .logging, .unixSignals,
+            "TenonReports", "TenonFolders", "TenonDeploy", .argumentParser, .logging, .unixSignals,
         ]),
 ]
 
@@ -380,7 +386,8 @@ let tests: [Target] = [
         dependencies: [
             "TenonDataCommands", "TenonTerminal", "tenon", "TenonOperations", "TenonRequests",
             "TenonLocalCluster", "TenonClient", "TenonText", "TenonPlacement", "TenonServer",
-            "TenonNode", "TenonRecovery", "TenonWire", "TenonCore", .argumentParser,
+            "TenonNode", "TenonRecovery", "TenonWire", "TenonCore", "TenonDeploy", "TenonSecurity",
+            "TenonAuthority", .argumentParser,
         ]),
     .testTarget(
         name: "TenonEtcdTests",

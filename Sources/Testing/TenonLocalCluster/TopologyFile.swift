@@ -19,6 +19,14 @@ package struct TopologyFile: Codable, Hashable, Sendable {
         /// The host that the node shares with others; nil for a host of its own.
         package var host: String?
 
+        package init(
+            name: String, city: String, dc: String, witness: Bool? = nil, host: String? = nil
+        ) {
+            (self.name, self.city, self.dc, self.witness, self.host) = (
+                name, city, dc, witness, host
+            )
+        }
+
         /// The value of `tenon serve --locality`.
         package var locality: String {
             "city=\(city),dc=\(dc)" + (host.map { ",host=\($0)" } ?? "")
@@ -50,9 +58,11 @@ package struct TopologyFile: Codable, Hashable, Sendable {
     /// - Parameters:
     ///   - isOnlyPlan: whether the file starts no local cluster. It may then have more nodes, any
     ///     names, and longer round trips.
+    ///   - nodes: the nodes of a file that lists hosts, whose other fields are checked already.
     ///   - warn: gets each field that is ignored, and a round trip that is not supported.
     package static func read(
-        from path: String, isOnlyPlan: Bool = false, warn: (String) -> Void = { _ in }
+        from path: String, isOnlyPlan: Bool = false, nodes: [Node]? = nil,
+        warn: (String) -> Void = { _ in }
     ) throws(ClusterError) -> TopologyFile {
         let bytes: Bytes
         do { bytes = try PrivateFile(path: path).read() } catch { throw .badSetting("\(error)") }
@@ -63,8 +73,8 @@ package struct TopologyFile: Codable, Hashable, Sendable {
             throw .badFile(path: path, reason: "not JSON: \(error)")
         }
         var reader = TopologyReader()
-        let file = Result { () throws(JSONError) in try reader.topology(in: json) }
-        for field in reader.ignored { warn("\(path): \(field)") }
+        let file = Result { () throws(JSONError) in try reader.topology(in: json, nodes: nodes) }
+        for field in reader.ignored where nodes == nil { warn("\(path): \(field)") }
         switch file {
         case .failure(let error): throw .badFile(path: path, reason: "\(error)")
         case .success(let file):

@@ -9,12 +9,16 @@ struct TopologyReader {
     private(set) var ignored: [String] = []
 
     /// Returns the topology, which is not yet validated.
-    mutating func topology(in json: JSONField) throws(JSONError) -> TopologyFile {
+    mutating func topology(in json: JSONField, nodes: [TopologyFile.Node]?) throws(JSONError)
+        -> TopologyFile
+    {
         let fields = try object(json, of: ["nodes", "roundTrips", "roundTripBetweenDatacenters"])
         var file = TopologyFile(
-            nodes: [], roundTrips: [],
+            nodes: nodes ?? [], roundTrips: [],
             roundTripBetweenDatacenters: try fields["roundTripBetweenDatacenters"]?.integer())
-        for item in try fields.required("nodes").items() { file.nodes.append(try node(in: item)) }
+        for item in try nodes == nil ? fields.required("nodes").items() : [] {
+            file.nodes.append(try node(in: item))
+        }
         for item in try fields.required("roundTrips").items() {
             file.roundTrips.append(try roundTrip(in: item))
         }

@@ -77,7 +77,7 @@ struct Tenon: AsyncParsableCommand {
                     KeyspaceCommand.self,
                     TabletCommand.self, Explain.self, TopologyCommand.self, ClockCommand.self,
                     RepairCommand.self, Verify.self, ReportCommand.self, RecoverCommand.self,
-                    UpgradeCommand.self,
+                    UpgradeCommand.self, DeployCommand.self,
                 ]),
             CommandGroup(name: "Backup", subcommands: [BackupCommand.self, RestoreCommand.self]),
             CommandGroup(

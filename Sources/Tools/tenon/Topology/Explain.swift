@@ -42,7 +42,7 @@ struct Explain: AsyncParsableCommand {
     func run() async throws {
         guard let keyspace else {
             return try await reportingClusterErrors {
-                let comparison = try plan.compare()
+                let comparison = try await plan.compare()
                 print(json ? comparison.json.text : comparison.text)
             }
         }

@@ -1,8 +1,10 @@
 import ArgumentParser
 import TenonClient
 import TenonCore
+import TenonDeploy
 import TenonLocalCluster
 import TenonOperations
+import TenonSecurity
 import TenonTerminal
 import TenonWire
 
@@ -45,8 +47,10 @@ struct PlanOptions: ParsableArguments {
     }
 
     /// Reads the file, and compares the policies that its nodes could keep.
-    func compare() throws -> PolicyComparison {
-        let file = try TopologyFile.read(from: topology ?? "", isOnlyPlan: true) {
+    func compare() async throws -> PolicyComparison {
+        let path = topology ?? ""
+        let file = try await TopologyFile.read(from: path, isOnlyPlan: true, nodes: deployed(path))
+        {
             Console.note("warning: \($0)")
         }
         let nodes = file.nodes.enumerated().map {
@@ -60,6 +64,19 @@ struct PlanOptions: ParsableArguments {
             ) { file.roundTrip(file.nodes[Int($0.rawValue) - 1], file.nodes[Int($1.rawValue) - 1]) }
         } catch {
             throw TenonError(.invalid, .notApplied, error.message)
+        }
+    }
+
+    /// Returns the nodes in a file of `tenon deploy`, with the witnesses last; nil for other files.
+    private func deployed(_ path: String) async throws -> [TopologyFile.Node]? {
+        guard let source = try? PrivateFile(path: path).read().array,
+            DeploymentReader.describesHosts(source)
+        else { return nil }
+        let nodes = try await Deployment.read(source, from: path).deployment.nodes
+        return (nodes.filter { !$0.isWitness } + nodes.filter(\.isWitness)).map {
+            TopologyFile.Node(
+                name: $0.name, city: $0.host.city, dc: $0.host.dc, witness: $0.isWitness,
+                host: $0.host.name)
         }
     }
 

@@ -1,0 +1,174 @@
+package import TenonCore
+import TenonDirectory
+package import TenonSecurity
+package import TenonWire
+
+/// The commands that a running cluster still needs to match its topology file.
+///
+/// The commands are those of the manual, so they make their own checks. After an interruption, a
+/// new value lists only the rest.
+package struct Convergence {
+    /// The state of the running cluster.
+    package struct Cluster {
+        let directory: Directory
+        let rules: AccessRules
+        /// The members that do not answer.
+        let silent: Set<NodeID>
+        let time: WallTime
+
+        package init(
+            _ directory: Directory, _ rules: AccessRules, silent: Set<NodeID>, at time: WallTime
+        ) {
+            (self.directory, self.rules, self.silent, self.time) = (directory, rules, silent, time)
+        }
+    }
+
+    /// The operator's decisions. A name stands for a node, or for all nodes of a host.
+    package struct Consent {
+        package var removals: [String] = []
+        /// The members that have lost their disks.
+        package var replacements: [String] = []
+        /// Whether a restore follows, which brings the keyspaces, the roles and the recovery key.
+        package var isForRestore: Bool = false
+
+        package init() {}
+    }
+
+    /// The least time for which an invitation must still be valid.
+    private static let invitationMargin: TimeSpan = .seconds(3_600)
+
+    /// The arguments of each command, in order.
+    package private(set) var commands: [[String]] = []
+    /// The invited nodes, which must be started before the other steps.
+    package private(set) var joining: [String] = []
+    /// The members that the file does not name, and whose removal the operator has not confirmed.
+    package private(set) var unlisted: [String] = []
+    /// The differences that are left alone on purpose.
+    package private(set) var notes: [String] = []
+
+    private let deployment: Deployment
+    private let folder: DeploymentFolder
+    private let cluster: Cluster
+    private let consent: Consent
+    private let history: DeploymentHistory
+
+    package init(
+        _ deployment: Deployment, in folder: DeploymentFolder, _ cluster: Cluster,
+        _ consent: Consent
+    ) throws(SecurityError) {
+        (self.deployment, self.folder, self.cluster, self.consent) = (
+            deployment, folder, cluster, consent
+        )
+        history = try DeploymentHistory(in: folder)
+        try checkConsent()
+        for node in deployment.nodes { planMembership(of: node) }
+        // Policies and removals can depend on the new nodes.
+        guard joining.isEmpty else { return }
+        planEncryption()
+        guard !consent.isForRestore else { return }
+        for keyspace in deployment.keyspaces { plan(keyspace) }
+        for client in Principal.all(of: deployment) { planRights(of: client) }
+        planRemovals()
+    }
+
+    private func isNamed(_ node: String, in names: [String]) -> Bool {
+        names.contains(node) || history.host(ofNode: node).map(names.contains) == true
+    }
+
+    private func checkConsent() throws(SecurityError) {
+        for name in consent.replacements
+        where !deployment.nodes.contains(where: { isNamed($0.name, in: [name]) }) {
+            throw SecurityError("\(name) cannot be replaced: the file has no such node or host")
+        }
+        for name in consent.removals where deployment.nodes.contains(where: { $0.name == name }) {
+            throw SecurityError(
+                "\(name) is still in the file: delete it there, and run `tenon deploy render`")
+        }
+    }
+
+    // MARK: Members
+
+    private mutating func planMembership(of node: Deployment.Node) {
+        let files = folder.certificates(of: node)
+        let invited = files.joinFile.exists ? try? files.load().holder : nil
+        let member = cluster.directory.node(named: node.name)
+        if let member, !cluster.silent.contains(member.id) {
+            // The renewal makes the key of the invitation worthless.
+            let isRenewed = cluster.rules.revocations.contains { $0.holder == invited }
+            if invited == .node(member.id), !isRenewed {
+                commands.append(["cert", "renew", node.name])
+            }
+            return
+        }
+        let isInvited = cluster.rules.invitations.contains {
+            $0.name == node.name && invited == .node($0.node) && $0.node != member?.id
+                && $0.until > cluster.time.later(by: Self.invitationMargin)
+        }
+        guard member == nil || isNamed(node.name, in: consent.replacements) else {
+            return notes.append("\(node.name) does not answer")
+        }
+        joining.append(node.name)
+        guard !isInvited else { return }
+        commands.append(
+            ["node", "invite", node.name, "--host=" + node.host.address, "--out=" + files.path]
+                + (member == nil ? [] : ["--replace"]))
+    }
+
+    private mutating func planRemovals() {
+        let listed = Set(deployment.nodes.map(\.name))
+        // A replaced member has no address, and leaves by itself.
+        for member in cluster.directory.nodes
+        where !listed.contains(member.name) && !member.address.isEmpty {
+            if member.state == .leaving || isNamed(member.name, in: consent.removals) {
+                commands.append(["node", "remove", member.name, "--wait=7d"])
+            } else {
+                unlisted.append(member.name)
+            }
+        }
+    }
+
+    // MARK: Keys, keyspaces and rights
+
+    private mutating func planEncryption() {
+        guard deployment.masterKey != .none else { return }
+        if cluster.directory.encryption == nil { commands.append(["key", "enable"]) }
+        guard cluster.directory.custody.recipient == nil, !consent.isForRestore else { return }
+        let file = folder.recoveryKey
+        commands.append(
+            ["key", "recovery"]
+                + (file.exists ? ["set", file.path] : ["create", "--out", file.path]))
+    }
+
+    private mutating func plan(_ keyspace: Deployment.Keyspace) {
+        let name = keyspace.name
+        guard let present = cluster.directory.keyspace(named: name) else {
+            return commands.append(["keyspace", "create", name] + keyspace.options)
+        }
+        guard present.lift == nil else {
+            return notes.append("keyspace \(name) stays as it is, because its --ack is lifted")
+        }
+        guard !keyspace.options.isEmpty else { return }
+        // If the directory would refuse the change, the command gives the reason.
+        let wanted = try? cluster.directory.rehearsing(
+            .alterKeyspace(name: name, keyspace.settings))
+        if wanted?.keyspace(named: name) != present {
+            commands.append(["keyspace", "alter", name] + keyspace.options)
+        }
+    }
+
+    private mutating func planRights(of client: Principal) {
+        var roles = client.duties
+        if let rule = client.rule {
+            roles.append(client.name)
+            if cluster.rules.role(named: client.name) == nil {
+                commands.append(["access", "role", "create", client.name, "--allow=" + rule])
+            }
+        }
+        for role in roles
+        where !cluster.rules.grants.contains(where: {
+            $0.principal == client.name && $0.role == role
+        }) {
+            commands.append(["access", "grant", client.name, role])
+        }
+    }
+}

@@ -1,0 +1,151 @@
+import TenonCore
+import TenonText
+package import TenonWire
+
+/// The cluster that a topology file describes. ``DeploymentReader`` has checked all values.
+package struct Deployment: Sendable {
+    /// A machine. One without nodes runs only the backup agent, a gateway or Prometheus.
+    package struct Host: Sendable {
+        package var name: String
+        /// A host name or an IP address, without brackets.
+        package var address: String
+        package var city: String
+        package var dc: String
+        var isWitness: Bool = false
+        /// The data directory of each node.
+        var data: [String] = []
+        /// Further settings of `tenon serve`.
+        var settings: [JSON.Member] = []
+
+        /// Returns `HOST:PORT`.
+        func endpoint(port: Int) -> String {
+            address.contains(":") ? "[\(address)]:\(port)" : "\(address):\(port)"
+        }
+
+        /// Returns the address on which a service listens. A host often resolves its own name to
+        /// loopback, so a name stands for all addresses.
+        func listener(port: Int) -> String {
+            let isNumeric = address.contains(":") || !address.contains(where: \.isLetter)
+            return isNumeric ? endpoint(port: port) : "0.0.0.0:\(port)"
+        }
+    }
+
+    package struct Node: Sendable {
+        package let name: String
+        package let host: Host
+        let port: Int
+        let data: String
+
+        /// The port for metrics, health checks and HTTPS.
+        var httpPort: Int { port + 100 }
+        var endpoint: String { host.endpoint(port: port) }
+        package var isWitness: Bool { host.isWitness }
+        var locality: String { "city=\(host.city),dc=\(host.dc),host=\(host.name)" }
+    }
+
+    package struct Keyspace: Sendable {
+        package let name: String
+        /// The options of `tenon keyspace create`.
+        let options: [String]
+        package let settings: KeyspaceSettings
+    }
+
+    /// The source of the nodes' master keys.
+    enum MasterKey: Hashable, Sendable {
+        /// The cluster is not encrypted.
+        case none
+        /// Each node gets a key of its own, in a file.
+        case generated
+        /// The value of `tenon serve --master-key`.
+        case given(String)
+    }
+
+    struct Backup: Sendable {
+        /// An absolute path, or `s3://BUCKET/PATH`.
+        var location: String
+        var host: String
+        /// The options of `tenon backup run` besides `--to`.
+        var options: [String]
+        /// The variables that name an S3 store.
+        var environment: [(name: String, value: String)] = []
+
+        var isInS3: Bool { location.hasPrefix("s3://") }
+    }
+
+    struct Gateway: Sendable {
+        /// The port for etcd's clients.
+        static let port: Int = 2379
+        /// The port for metrics and health checks.
+        static let monitorPort: Int = 2381
+
+        var hosts: [String]
+        var keyspace: String
+    }
+
+    struct Monitor: Sendable {
+        /// The host on which the role installs Prometheus; nil if the operator has their own.
+        var host: String?
+        /// `HOST:PORT` of each Alertmanager.
+        var alertmanagers: [String] = []
+    }
+
+    package var hosts: [Host] = []
+    /// The port of each host's first node. Further nodes have the next ports.
+    var port: Int = 7501
+    package var keyspaces: [Keyspace] = []
+    var masterKey: MasterKey = .generated
+    var backup: Backup?
+    var gateway: Gateway?
+    var monitor: Monitor = Monitor()
+
+    /// All nodes. The first node of a host has the host's name, so a further one renames none.
+    package var nodes: [Node] {
+        hosts.flatMap { host in
+            host.data.enumerated().map { place, data in
+                Node(
+                    name: Self.nodeName(on: host.name, at: place), host: host, port: port + place,
+                    data: data)
+            }
+        }
+    }
+
+    static func nodeName(on host: String, at place: Int) -> String {
+        place == 0 ? host : "\(host)-\(place + 1)"
+    }
+
+    /// The value of `TENON_ENDPOINTS`.
+    package var endpoints: String {
+        nodes.filter { !$0.isWitness }.map(\.endpoint).joined(separator: ",")
+    }
+
+    /// The nodes as a directory would list them.
+    package var members: [Directory.Node] {
+        nodes.enumerated().map { place, node in
+            Directory.Node(
+                id: NodeID(UInt32(place + 1)), name: node.name, address: node.endpoint,
+                locality: node.locality, isWitness: node.isWitness)
+        }
+    }
+
+    /// The choices of the file that an operator should know about.
+    package var warnings: [String] {
+        var warnings: [String] = []
+        if masterKey == .none { warnings.append("disks and backups are not encrypted") }
+        if backup == nil { warnings.append("there is no backup") }
+        if let backup, !backup.isInS3, nodes.contains(where: { $0.host.name == backup.host }) {
+            warnings.append(
+                "the backup is on \(backup.host), beside a node: mount other storage at "
+                    + "\(backup.location), or use S3")
+        }
+        if monitor.host != nil, monitor.alertmanagers.isEmpty {
+            warnings.append("alerts reach no person: give \"alertmanagers\" in \"monitor\"")
+        }
+        for host in hosts
+        where host.data.count > 1 && !host.settings.contains(where: { $0.name == "cores" }) {
+            warnings.append(
+                "each node of \(host.name) would start threads for all cores: give \"cores\" in "
+                    + "its \"settings\"")
+        }
+        return warnings
+    }
+}

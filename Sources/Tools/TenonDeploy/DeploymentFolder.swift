@@ -1,0 +1,63 @@
+import FoundationEssentials
+package import TenonAuthority
+import TenonCore
+package import TenonSecurity
+
+/// The folder of `tenon deploy`. Only its owner can read its files. All calls block.
+///
+///     topology.json    the file of the last rendering
+///     history.json     the founders, and the facts of each node that must not change
+///     cluster-id       exists once the cluster has answered
+///     ca/              the CA, and the certificates of clients
+///     hosts/HOST/      nodes/NODE/ with settings and keys, and systemd/ with the units' settings
+///     prometheus/      the settings and the certificates of Prometheus
+///     inventory.json   for Ansible
+///     env              the variables for the operator's shell
+package struct DeploymentFolder: Sendable {
+    /// The absolute path.
+    package let path: String
+
+    package init(_ path: String) { self.path = URL(fileURLWithPath: path).standardized.path }
+
+    package var authority: Authority { Authority(path + "/ca") }
+    package var topology: PrivateFile { file("topology.json") }
+    /// The place of a new recovery key, until the operator moves it to a safe place.
+    package var recoveryKey: PrivateFile { file("recovery.key") }
+    var history: PrivateFile { file("history.json") }
+    var clusterID: PrivateFile { file("cluster-id") }
+
+    /// Returns the folder with a client's certificates.
+    package func certificates(ofClient name: String) -> CertificateFolder {
+        CertificateFolder("\(path)/ca/\(name)", of: .client)
+    }
+
+    func certificates(of node: Deployment.Node) -> CertificateFolder {
+        CertificateFolder("\(path)/\(Self.name(of: node))/certs", of: .node)
+    }
+
+    func masterKey(of node: Deployment.Node) -> PrivateFile {
+        file(Self.name(of: node) + "/master.key")
+    }
+
+    /// Returns the relative path of a node's folder.
+    static func name(of node: Deployment.Node) -> String {
+        "hosts/\(node.host.name)/nodes/\(node.name)"
+    }
+
+    /// Returns the file at a relative path.
+    func file(_ name: String) -> PrivateFile {
+        let parts = name.split(separator: "/").map(String.init)
+        return PrivateFile(parts.last ?? "", in: ([path] + parts.dropLast()).joined(separator: "/"))
+    }
+
+    /// Records the cluster at the first contact, and afterwards refuses any other one.
+    package func bind(toCluster id: String) throws(SecurityError) {
+        guard clusterID.exists else { return try clusterID.write(Bytes(id + "\n")) }
+        let known = try clusterID.read().text?.filter { !$0.isWhitespace }
+        guard known == id else {
+            throw SecurityError(
+                "\(path) belongs to cluster \(known ?? "?"), but cluster \(id) answers: after a "
+                    + "`tenon recover`, delete \(clusterID.path), and repeat the command")
+        }
+    }
+}

@@ -1,0 +1,117 @@
+import TenonCore
+import TenonSecurity
+import TenonText
+
+/// The facts from earlier versions of the topology file that a running cluster depends on.
+struct DeploymentHistory {
+    /// A node that the file has named. A removed node keeps its record.
+    private struct Record {
+        let name: String
+        let host: String
+        let endpoint: String
+        let data: String
+        let isWitness: Bool
+        let isFounder: Bool
+        /// The value of `--master-key`; empty for none.
+        var masterKey: String
+    }
+
+    private var records: [Record] = []
+
+    /// Reads the history. Until the cluster has answered, the history is empty, so that the
+    /// operator can correct the file freely.
+    init(in folder: DeploymentFolder) throws(SecurityError) {
+        guard folder.clusterID.exists else { return }
+        let bytes = try folder.history.read().array
+        do throws(JSONError) {
+            records = try JSONFile.parse(written: bytes).items().map(Self.record)
+        } catch {
+            throw SecurityError("\(folder.history.path) is damaged (\(error)): restore it")
+        }
+    }
+
+    private static func record(_ json: JSONField) throws(JSONError) -> Record {
+        let fields = try json.object(of: [
+            "name", "host", "endpoint", "data", "witness", "founder", "masterKey",
+        ]).known
+        return try Record(
+            name: fields.required("name").text(), host: fields.required("host").text(),
+            endpoint: fields.required("endpoint").text(), data: fields.required("data").text(),
+            isWitness: fields.required("witness").flag(),
+            isFounder: fields.required("founder").flag(),
+            masterKey: fields.required("masterKey").text())
+    }
+
+    var json: JSON {
+        .array(
+            records.map {
+                [
+                    "name": .string($0.name), "host": .string($0.host),
+                    "endpoint": .string($0.endpoint), "data": .string($0.data),
+                    "witness": .bool($0.isWitness), "founder": .bool($0.isFounder),
+                    "masterKey": .string($0.masterKey),
+                ]
+            })
+    }
+
+    /// The founders, including those that have left.
+    var founders: [(name: String, address: String)] {
+        records.filter(\.isFounder).map { ($0.name, $0.endpoint) }
+    }
+
+    /// The value of `tenon serve --cluster`.
+    var founderList: String { founders.map { "\($0)=\($1)" }.joined(separator: ",") }
+
+    func isFounder(_ node: Deployment.Node) -> Bool { record(of: node.name)?.isFounder == true }
+
+    /// Whether the node may have encrypted its data with the generated key.
+    func hasGeneratedKey(_ node: Deployment.Node) -> Bool {
+        record(of: node.name)?.masterKey == NodeSettings.masterKey(of: node, .generated)
+    }
+
+    /// Returns the host of a node that the file has ever named.
+    func host(ofNode name: String) -> String? { record(of: name)?.host }
+
+    private func record(of name: String) -> Record? { records.first { $0.name == name } }
+
+    /// Adds the new nodes. Throws if a known node would lose its data or its place in the cluster.
+    mutating func take(_ deployment: Deployment) throws(SecurityError) {
+        let isFounding = records.isEmpty
+        for node in deployment.nodes {
+            let key = NodeSettings.masterKey(of: node, deployment.masterKey) ?? ""
+            guard let place = records.firstIndex(where: { $0.name == node.name }) else {
+                records.append(
+                    Record(
+                        name: node.name, host: node.host.name, endpoint: node.endpoint,
+                        data: node.data, isWitness: node.isWitness,
+                        isFounder: isFounding && !node.isWitness, masterKey: key))
+                continue
+            }
+            try Self.requireSame(node, records[place], masterKey: key)
+            records[place].masterKey = key
+        }
+    }
+
+    private static func requireSame(_ node: Deployment.Node, _ old: Record, masterKey: String)
+        throws(SecurityError)
+    {
+        for (fact, before, now) in [
+            ("host", old.host, node.host.name), ("address", old.endpoint, node.endpoint),
+            ("data directory", old.data, node.data),
+            ("\"witness\"", "\(old.isWitness)", "\(node.isWitness)"),
+        ] where before != now {
+            throw SecurityError(
+                "the \(fact) of node \(node.name) would change from \(before) to \(now): undo "
+                    + "this, or give the host a new name, which adds it as a new member")
+        }
+        let keepsOldKey = node.host.settings.contains(
+            JSON.Member("old-master-key", .string(old.masterKey)))
+        guard old.masterKey.isEmpty || old.masterKey == masterKey || keepsOldKey && masterKey != ""
+        else {
+            throw SecurityError(
+                "node \(node.name) needs its master key \(old.masterKey): encryption cannot be "
+                    + "turned off, and another key needs this one as \"old-master-key\" in "
+                    + "\"settings\" until `tenon key rewrap`")
+        }
+    }
+}

@@ -1,0 +1,300 @@
+import TenonCore
+import TenonServer
+package import TenonText
+package import TenonWire
+
+/// Reads a topology file, and refuses everything that would fail later on a host.
+package struct DeploymentReader {
+    /// Parses options of `tenon keyspace create`. The text of its error is shown.
+    package typealias PolicyParser = ([String]) throws(JSONError) -> KeyspaceSettings
+
+    /// The most nodes on one host.
+    private static let nodesOfHostMax: Int = 32
+    /// The options of `tenon keyspace create` that the file can give.
+    private static let policyOptions: [String] = [
+        "survive", "replicas", "ack", "home", "then", "only-in", "reads", "local-reads-within",
+        "retention", "split-above", "split-by-load", "max-rate", "max-bytes", "weight",
+    ]
+    /// The settings of `tenon serve` that follow from other fields, or that no deployment may have.
+    private static let reservedSettings: Set<String> = [
+        "name", "data", "listen", "advertise", "cluster", "join", "join-token", "witness",
+        "founding-wait", "locality", "insecure", "node-certs", "http", "master-key",
+    ]
+
+    private let parsePolicy: PolicyParser
+    private var deployment: Deployment = Deployment()
+
+    /// Returns the deployment in the bytes of a file.
+    package static func read(_ bytes: [UInt8], parsePolicy: @escaping PolicyParser)
+        async throws(JSONError) -> Deployment
+    {
+        var reader = DeploymentReader(parsePolicy: parsePolicy)
+        try reader.take(JSONFile.parse(written: bytes))
+        for node in reader.deployment.nodes { try await NodeSettings.check(node) }
+        return reader.deployment
+    }
+
+    /// Whether the file describes hosts, and not only the nodes of a local cluster.
+    package static func describesHosts(_ bytes: [UInt8]) -> Bool {
+        (try? JSONFile.parse(written: bytes).object(of: ["hosts"]))?.known["hosts"] != nil
+    }
+
+    private mutating func take(_ json: JSONField) throws(JSONError) {
+        let file = try Section(
+            json, "the file",
+            of: [
+                "hosts", "port", "settings", "keyspaces", "encryption", "backup", "gateway",
+                "monitor", "roundTrips", "roundTripBetweenDatacenters",
+            ])
+        deployment.port = try file.number("port", in: 1_024...65_000) ?? deployment.port
+        let common = try settings(in: file)
+        for item in try file.fields.required("hosts").items() { try takeHost(item, common) }
+        try checkNodes()
+        for item in file.items("keyspaces") { try takeKeyspace(item) }
+        try takeEncryption(file)
+        try takeBackup(file)
+        try takeGateway(file)
+        try takeMonitor(file)
+    }
+
+    // MARK: Hosts
+
+    private mutating func takeHost(_ json: JSONField, _ common: [JSON.Member]) throws(JSONError) {
+        var section = try Section(
+            json, "host \(deployment.hosts.count + 1)",
+            of: ["name", "address", "city", "dc", "nodes", "data", "witness", "settings"])
+        let name = try section.required("name", .name)
+        section.title = "host \(name)"
+        var host = try Deployment.Host(
+            name: name, address: section.required("address", .address),
+            city: section.required("city", .place), dc: section.required("dc", .place))
+        host.isWitness = try section.fields["witness"]?.flag() ?? false
+        host.data = try dataDirectories(of: name, in: section)
+        let own = try settings(in: section)
+        host.settings = common.filter { each in !own.contains { $0.name == each.name } } + own
+        for other in deployment.hosts {
+            if other.name.lowercased() == name.lowercased() {
+                throw section.problem("name", "stands twice: give each host its own")
+            }
+            if other.address == host.address {
+                throw section.problem("address", "is also that of \(other.name): use \"nodes\"")
+            }
+            if other.city != host.city, other.city.lowercased() == host.city.lowercased() {
+                throw section.problem("city", "is spelt \(other.city) for \(other.name)")
+            }
+        }
+        deployment.hosts.append(host)
+    }
+
+    private func dataDirectories(of host: String, in section: Section) throws(JSONError) -> [String]
+    {
+        let given = try section.texts("data", .path)
+        let count = try section.number("nodes", in: 0...Self.nodesOfHostMax) ?? max(1, given.count)
+        guard !given.isEmpty else {
+            return (0..<count).map { "/var/lib/tenon/" + Deployment.nodeName(on: host, at: $0) }
+        }
+        guard given.count == count, count <= Self.nodesOfHostMax else {
+            throw section.problem("data", "must have one directory for each of its \(count) nodes")
+        }
+        for (place, path) in given.enumerated() {
+            let folder = path + "/"
+            if given[..<place].contains(where: { ($0 + "/").overlaps(path: folder) }) {
+                throw section.problem("data", "has \(path) twice, or within another directory")
+            }
+            try requireVisible(path, "data", section)
+        }
+        return given
+    }
+
+    /// The units hide or protect these folders.
+    private func requireVisible(_ path: String, _ name: String, _ section: Section)
+        throws(JSONError)
+    {
+        let hidden = ["/home/", "/root/", "/tmp/", "/var/tmp/", "/run/", "/dev/", "/etc/", "/usr/"]
+        if let folder = hidden.first(where: (path + "/").overlaps) {
+            throw section.problem(name, "overlaps \(folder), which a service cannot use: try /srv")
+        }
+    }
+
+    private func checkNodes() throws(JSONError) {
+        let nodes = deployment.nodes
+        guard nodes.contains(where: { !$0.isWitness }), nodes.count <= Directory.nodesMax else {
+            throw JSONError(
+                "\"hosts\" must have 1 to \(Directory.nodesMax) nodes, and not only witnesses")
+        }
+        var hostOfNode: [String: String] = [:]
+        for node in nodes {
+            guard let other = hostOfNode.updateValue(node.host.name, forKey: node.name) else {
+                continue
+            }
+            throw JSONError(
+                "\(other) and \(node.host.name) would both have a node \(node.name): rename a host")
+        }
+    }
+
+    private func settings(in section: Section) throws(JSONError) -> [JSON.Member] {
+        guard let json = section.fields["settings"] else { return [] }
+        let given = try Section(json, section.title, of: ServeSettings.kinds.map(\.name))
+        var settings: [JSON.Member] = []
+        for (name, kind) in ServeSettings.kinds {
+            guard let field = given.fields[name] else { continue }
+            guard !Self.reservedSettings.contains(name) else {
+                throw given.problem(name, "follows from other fields: remove it from \"settings\"")
+            }
+            let value: JSON =
+                switch kind {
+                case .text: .string(try field.text())
+                case .flag: .bool(try field.flag())
+                case .integer: .integer(try field.integer(Int.self))
+                case .size: .string(try field.textOrNumber())
+                }
+            settings.append(JSON.Member(name, value))
+        }
+        return settings
+    }
+
+    /// Returns the host that a field names; nil without the field.
+    private func hosts(_ name: String, in section: Section) throws(JSONError) -> [String] {
+        let names = try section.texts(name, .name)
+        for host in names where !deployment.hosts.contains(where: { $0.name == host }) {
+            throw section.problem(name, "names \(host), which is not in \"hosts\"")
+        }
+        guard Set(names).count == names.count, name == "hosts" || names.count <= 1 else {
+            throw section.problem(name, "names too many hosts, or one twice")
+        }
+        return names
+    }
+
+    // MARK: The cluster
+
+    private mutating func takeKeyspace(_ json: JSONField) throws(JSONError) {
+        var section = try Section(
+            json, "keyspace \(deployment.keyspaces.count + 1)", of: ["name"] + Self.policyOptions)
+        let name = try section.fields.required("name").text()
+        guard Limits.isName(name), name.first != "-" else {
+            throw section.problem("name", "must be letters, digits, - and _")
+        }
+        section.title = "keyspace \(name)"
+        guard !deployment.keyspaces.contains(where: { $0.name == name }) else {
+            throw section.problem("name", "stands twice")
+        }
+        var options: [String] = []
+        for option in Self.policyOptions {
+            let values = try section.items(option).map { item throws(JSONError) -> String in
+                if let text = try? item.textOrNumber() { return text }
+                return try item.flag() ? "on" : "off"
+            }
+            let lists =
+                option == "home" || values.isEmpty ? values : [values.joined(separator: ",")]
+            options += lists.map { "--\(option)=\($0)" }
+        }
+        try addKeyspace(name, options)
+    }
+
+    private mutating func addKeyspace(_ name: String, _ options: [String]) throws(JSONError) {
+        do {
+            deployment.keyspaces.append(
+                Deployment.Keyspace(
+                    name: name, options: options, settings: try parsePolicy(options))
+            )
+        } catch {
+            throw JSONError("keyspace \(name): \(error)")
+        }
+    }
+
+    private mutating func takeEncryption(_ file: Section) throws(JSONError) {
+        guard let json = file.fields["encryption"], (try? json.flag()) != true else { return }
+        guard !file.isOff("encryption") else { return deployment.masterKey = .none }
+        let section = try Section(json, "\"encryption\"", of: ["masterKey"])
+        let source = try section.fields.required("masterKey").text()
+        guard source.hasPrefix("file:/") || source.hasPrefix("command:/") else {
+            throw section.problem("masterKey", "must be file:/PATH or command:/PROGRAM")
+        }
+        deployment.masterKey = .given(source)
+    }
+
+    // MARK: Services
+
+    private mutating func takeBackup(_ file: Section) throws(JSONError) {
+        guard !file.isOff("backup") else { return }
+        guard let json = file.fields["backup"] else {
+            throw JSONError(
+                "\"backup\" is missing: give {\"to\": \"s3://BUCKET/PATH\"}, a folder, or false")
+        }
+        let section = try Section(
+            json, "\"backup\"", of: ["to", "host", "every", "keep", "endpoint", "region"])
+        var backup = try Deployment.Backup(
+            location: section.required("to", .location),
+            host: hosts("host", in: section).first ?? deployment.hosts[0].name, options: [])
+        for (name, standard, most) in [("every", "60s", "10m"), ("keep", "30d", "36500d")] {
+            let text = try section.text(name, .word) ?? standard
+            guard let span = TimeSpan(text: text), span > .zero,
+                span <= TimeSpan(text: most) ?? span
+            else {
+                throw section.problem(name, "must be a time such as \(standard), up to \(most)")
+            }
+            backup.options.append("--\(name)=\(text)")
+        }
+        for (name, variable) in [("endpoint", "AWS_ENDPOINT_URL"), ("region", "AWS_REGION")] {
+            guard let value = try section.text(name, .word) else { continue }
+            guard backup.isInS3 else { throw section.problem(name, "needs a backup in S3") }
+            backup.environment.append((variable, value))
+        }
+        if !backup.isInS3 { try checkFolder(of: backup, section) }
+        deployment.backup = backup
+    }
+
+    private func checkFolder(of backup: Deployment.Backup, _ section: Section) throws(JSONError) {
+        try requireVisible(backup.location, "to", section)
+        guard section.fields["host"] != nil else {
+            throw section.problem("host", "is missing: name the host with the folder")
+        }
+        for node in deployment.nodes
+        where node.host.name == backup.host
+            && (node.data + "/").overlaps(path: backup.location + "/")
+        {
+            throw section.problem("to", "overlaps the data of \(node.name)")
+        }
+    }
+
+    private mutating func takeGateway(_ file: Section) throws(JSONError) {
+        guard let json = file.fields["gateway"], !file.isOff("gateway") else { return }
+        let section = try Section(json, "\"gateway\"", of: ["hosts", "keyspace"])
+        let gateway = try Deployment.Gateway(
+            hosts: hosts("hosts", in: section),
+            keyspace: section.text("keyspace", .name) ?? "etcd")
+        guard !gateway.hosts.isEmpty else { throw section.problem("hosts", "must name a host") }
+        // A gateway's keyspace has a single tablet.
+        let listed = deployment.keyspaces.first { $0.name == gateway.keyspace }
+        guard listed?.settings.splitAboveBytes ?? 0 == 0 else {
+            throw section.problem("keyspace", "must not split: remove its \"split-above\"")
+        }
+        deployment.keyspaces.removeAll { $0.name == gateway.keyspace }
+        try addKeyspace(gateway.keyspace, (listed?.options ?? []) + ["--split-above=never"])
+        deployment.gateway = gateway
+    }
+
+    private mutating func takeMonitor(_ file: Section) throws(JSONError) {
+        guard !file.isOff("monitor") else { return }
+        deployment.monitor.host = deployment.backup?.host ?? deployment.hosts[0].name
+        guard let json = file.fields["monitor"], (try? json.flag()) != true else { return }
+        let section = try Section(json, "\"monitor\"", of: ["host", "alertmanagers"])
+        deployment.monitor.host = try hosts("host", in: section).first ?? deployment.monitor.host
+        deployment.monitor.alertmanagers = try section.texts("alertmanagers", .endpoint)
+    }
+}
+
+extension JSONField {
+    /// Returns a text, or the digits of a whole number.
+    fileprivate func textOrNumber() throws(JSONError) -> String {
+        guard let number = try? integer(Int.self) else { return try text() }
+        return String(number)
+    }
+}
+
+extension String {
+    /// Whether one of two folders contains the other. Both end in a slash.
+    fileprivate func overlaps(path other: String) -> Bool {
+        hasPrefix(other) || other.hasPrefix(self)
+    }
+}

@@ -1,0 +1,170 @@
+import TenonAuthority
+import TenonSecurity
+import TenonText
+import TenonWire
+
+/// The files without secrets for hosts with systemd, for Ansible and for Prometheus.
+///
+/// The units themselves come with the package. These files only add drop-ins, so a new package also
+/// brings its new protections.
+struct HostFiles {
+    private let deployment: Deployment
+    private let history: DeploymentHistory
+    private let folder: DeploymentFolder
+
+    init(_ deployment: Deployment, _ history: DeploymentHistory, _ folder: DeploymentFolder) {
+        (self.deployment, self.history, self.folder) = (deployment, history, folder)
+    }
+
+    /// The text of each file, by its path in the folder.
+    var all: [(name: String, text: String)] {
+        var files: [(name: String, text: String)] = []
+        for node in deployment.nodes {
+            let founders = history.isFounder(node) ? history.founderList : nil
+            let settings = NodeSettings.file(of: node, founders: founders, deployment.masterKey)
+            files.append((DeploymentFolder.name(of: node) + "/node.json", settings.fileText))
+            files.append(dropIn(of: node))
+        }
+        for host in deployment.hosts {
+            if let backup = backup(on: host) { files.append(dropIn(of: backup, on: host)) }
+            if let gateway = gateway(on: host) { files.append(dropIn(of: gateway, on: host)) }
+        }
+        return files + [
+            ("prometheus/prometheus.yml", prometheus.fileText),
+            ("inventory.json", inventory.fileText), ("env", environment),
+        ]
+    }
+
+    private func backup(on host: Deployment.Host) -> Deployment.Backup? {
+        deployment.backup?.host == host.name ? deployment.backup : nil
+    }
+
+    private func gateway(on host: Deployment.Host) -> Deployment.Gateway? {
+        deployment.gateway?.hosts.contains(host.name) == true ? deployment.gateway : nil
+    }
+
+    // MARK: Units
+
+    private func dropIn(of node: Deployment.Node) -> (String, String) {
+        let own = NodeSettings.folder(of: node)
+        return dropIn(
+            "tenon@\(node.name)", on: node.host,
+            running: "tenon serve --config \(own)/node.json",
+            mounted: node.data,
+            // This file exists only during the founding of the cluster.
+            with: ["EnvironmentFile=-/run/tenon-founding", "ReadWritePaths=\(own)/certs"])
+    }
+
+    private func dropIn(of backup: Deployment.Backup, on host: Deployment.Host) -> (String, String)
+    {
+        let keys = [("AWS_SHARED_CREDENTIALS_FILE", "/etc/tenon-backup/s3-credentials")]
+        let options =
+            ["--to=" + backup.location, "--locality=city=\(host.city),dc=\(host.dc)"]
+            + backup.options
+        return dropIn(
+            "tenon-backup", on: host, running: "tenon backup run " + options.joined(separator: " "),
+            mounted: backup.isInS3 ? nil : backup.location,
+            with: client("tenon-backup", backup.isInS3 ? keys + backup.environment : []))
+    }
+
+    private func dropIn(of gateway: Deployment.Gateway, on host: Deployment.Host) -> (
+        String, String
+    ) {
+        let (port, monitorPort) = (Deployment.Gateway.port, Deployment.Gateway.monitorPort)
+        return dropIn(
+            "tenon-gateway", on: host,
+            running: "tenon-gateway serve --keyspace=\(gateway.keyspace) "
+                + "--listen=\(host.listener(port: port)) --advertise=\(host.endpoint(port: port)) "
+                + "--monitor=\(host.listener(port: monitorPort))",
+            mounted: nil, with: client("tenon-gateway", []))
+    }
+
+    /// Returns the lines with the variables of a service that is a client of the cluster.
+    private func client(_ service: String, _ variables: [(String, String)]) -> [String] {
+        ([("TENON_ENDPOINTS", deployment.endpoints), ("TENON_CERTS", "/etc/" + service)] + variables)
+            .map { "Environment=\($0)=\($1)" }
+    }
+
+    /// - Parameter mounted: the folder that the service writes, and whose mount it waits for.
+    private func dropIn(
+        _ unit: String, on host: Deployment.Host, running command: String, mounted: String?,
+        with lines: [String]
+    ) -> (String, String) {
+        let all =
+            ["# Written by `tenon deploy render`."]
+            + (mounted.map { ["[Unit]", "RequiresMountsFor=\($0)", ""] } ?? [])
+            + ["[Service]", "Environment=", "EnvironmentFile="] + lines
+            + (mounted.map { ["ReadWritePaths=\($0)"] } ?? [])
+            + ["ExecStart=", "ExecStart=/usr/bin/" + command, ""]
+        return (
+            "hosts/\(host.name)/systemd/\(unit).service.d/topology.conf",
+            all.joined(separator: "\n")
+        )
+    }
+
+    // MARK: The operator's tools
+
+    private var prometheus: JSON {
+        func targets(_ list: [String]) -> JSON { [["targets": .strings(list)]] }
+        let nodes = deployment.nodes.map { $0.host.endpoint(port: $0.httpPort) }
+        var jobs: [JSON] = [
+            [
+                "job_name": "tenon", "scheme": "https",
+                "tls_config": [
+                    "ca_file": "certs/ca.pem", "cert_file": "certs/client.pem",
+                    "key_file": "certs/client.key",
+                ],
+                "static_configs": targets(nodes),
+            ]
+        ]
+        var rules: [String] = ["/usr/share/tenon/alerts.yml"]
+        let gateways = deployment.hosts.filter { gateway(on: $0) != nil }
+            .map { $0.endpoint(port: Deployment.Gateway.monitorPort) }
+        if !gateways.isEmpty {
+            jobs.append(["job_name": "tenon-gateway", "static_configs": targets(gateways)])
+            rules.append("/usr/share/tenon/gateway-alerts.yml")
+        }
+        let receivers = deployment.monitor.alertmanagers
+        return [
+            "global": [
+                "scrape_interval": "5s", "evaluation_interval": "5s",
+                "external_labels": [
+                    "tenon_runbooks": .string("https://\(nodes[0])/console/runbooks")
+                ],
+            ],
+            "rule_files": .strings(rules),
+            "alerting": [
+                "alertmanagers": receivers.isEmpty ? [] : [["static_configs": targets(receivers)]]
+            ],
+            "scrape_configs": .array(jobs),
+        ]
+    }
+
+    private var inventory: JSON {
+        let hosts = deployment.hosts.map { JSON.Member($0.name, variables(of: $0)) }
+        return ["tenon": ["hosts": .object(hosts)]]
+    }
+
+    private func variables(of host: Deployment.Host) -> JSON {
+        let nodes = deployment.nodes.filter { $0.host.name == host.name }.map { node -> JSON in
+            [
+                "name": .string(node.name), "data": .string(node.data),
+                "founder": .bool(history.isFounder(node)),
+                "has_master_key": .bool(deployment.masterKey == .generated),
+            ]
+        }
+        return [
+            "ansible_host": .string(host.address), "tenon_nodes": .array(nodes),
+            "tenon_backup": .string(backup(on: host)?.location ?? ""),
+            "tenon_gateway": .bool(gateway(on: host) != nil),
+            "tenon_prometheus": .bool(deployment.monitor.host == host.name),
+        ]
+    }
+
+    private var environment: String {
+        [
+            ("TENON_ENDPOINTS", deployment.endpoints), ("TENON_CA", folder.authority.path),
+            ("TENON_CERTS", folder.certificates(ofClient: AccessRules.firstPrincipal).path),
+        ].map { "export \($0)='\($1.replacing("'", with: #"'\''"#))'\n" }.joined()
+    }
+}

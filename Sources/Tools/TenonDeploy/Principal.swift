@@ -1,0 +1,34 @@
+import TenonWire
+
+/// A client that a deployment needs, with its rights.
+struct Principal {
+    static let backup: String = "backup"
+    static let gateway: String = "gateway"
+    static let prometheus: String = "prometheus"
+
+    let name: String
+    /// The built-in roles.
+    var duties: [String] = []
+    /// The rule of the role that has the client's name, as for `tenon access role create`.
+    var rule: String?
+    /// The addresses at which the client serves others.
+    var hosts: [String] = []
+
+    static func all(of deployment: Deployment) -> [Principal] {
+        var all: [Principal] = [
+            Principal(name: AccessRules.firstPrincipal),
+            Principal(name: prometheus, duties: [Duty.monitor.rawValue]),
+        ]
+        if deployment.backup != nil {
+            all.append(Principal(name: backup, duties: [Duty.auditor.rawValue], rule: "* export"))
+        }
+        if let served = deployment.gateway {
+            all.append(
+                Principal(
+                    name: gateway, rule: "\(served.keyspace): read,write,export",
+                    hosts: deployment.hosts.filter { served.hosts.contains($0.name) }.map(\.address)
+                ))
+        }
+        return all
+    }
+}

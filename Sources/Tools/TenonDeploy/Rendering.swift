@@ -1,0 +1,142 @@
+import TenonAuthority
+import TenonCore
+import TenonNode
+package import TenonSecurity
+import TenonText
+import TenonWire
+
+/// Brings a ``DeploymentFolder`` up to date with a topology file, without the cluster.
+package struct Rendering {
+    /// The rest of its lifetime at which a client's certificate is renewed.
+    private static let renewalMargin: TimeSpan = .days(90)
+
+    /// The files and folders that have changed, or would change, relative to the folder.
+    package private(set) var changes: [String] = []
+
+    private let deployment: Deployment
+    private let folder: DeploymentFolder
+    private let isDryRun: Bool
+    private let time: WallTime
+    private var history: DeploymentHistory
+
+    /// Checks the file against the folder, and only then writes.
+    ///
+    /// - Parameter source: the bytes of the topology file.
+    package init(
+        _ deployment: Deployment, source: [UInt8], in folder: DeploymentFolder,
+        isDryRun: Bool = false
+    ) throws(SecurityError) {
+        try self.init(deployment, source: source, in: folder, isDryRun: isDryRun, at: .now)
+    }
+
+    init(
+        _ deployment: Deployment, source: [UInt8], in folder: DeploymentFolder, isDryRun: Bool,
+        at time: WallTime
+    ) throws(SecurityError) {
+        (self.deployment, self.folder, self.isDryRun, self.time) = (
+            deployment, folder, isDryRun, time
+        )
+        history = try DeploymentHistory(in: folder)
+        try requireSecrets()
+        try history.take(deployment)
+
+        if !folder.authority.exists, note("ca") { try folder.authority.create(at: time) }
+        for client in Principal.all(of: deployment) { try issue(client) }
+        for node in deployment.nodes { try writeSecrets(of: node) }
+        // The history follows the keys, so that it never names a key that was not written.
+        try write("history.json", history.json.fileText)
+        for (name, text) in HostFiles(deployment, history, folder).all { try write(name, text) }
+        try copyCertificates(ofClient: Principal.prometheus, to: "prometheus/certs")
+        try write("topology.json", Bytes(source))
+    }
+
+    /// A new secret in place of a lost one would lock the operator or a node out.
+    private func requireSecrets() throws(SecurityError) {
+        guard folder.clusterID.exists else { return }
+        let keys = deployment.nodes.filter(history.hasGeneratedKey).map(folder.masterKey)
+        let needed = [folder.file("ca/ca.key")] + (deployment.masterKey == .generated ? keys : [])
+        if let lost = needed.first(where: { !$0.exists }) {
+            throw SecurityError("\(lost.path) is missing, and the cluster uses it: restore it")
+        }
+    }
+
+    private mutating func issue(_ client: Principal) throws(SecurityError) {
+        let files = folder.certificates(ofClient: client.name)
+        // A retired administrator stays retired.
+        if client.name == AccessRules.firstPrincipal, !files.exists, folder.clusterID.exists {
+            return
+        }
+        if let present = try? files.load().certificate, Set(present.hosts) == Set(client.hosts),
+            present.expiresAt > time.later(by: Self.renewalMargin),
+            try present.issuer == folder.authority.trusted()[0].subject
+        {
+            return
+        }
+        guard note("ca/" + client.name) else { return }
+        try folder.authority.issueFolder(
+            for: .client(client.name), in: files.path, hosts: client.hosts, at: time)
+    }
+
+    private mutating func writeSecrets(of node: Deployment.Node) throws(SecurityError) {
+        let (name, key) = (DeploymentFolder.name(of: node), folder.masterKey(of: node))
+        if deployment.masterKey == .generated, !key.exists, note(name + "/master.key") {
+            try key.write(Bytes(Base64.encode(Bytes.random(count: 32)) + "\n"))
+        }
+        // Once the cluster runs, a node gets certificates only by an invitation or a renewal.
+        guard !folder.clusterID.exists,
+            let founder = ClusterMember.ranked(history.founders).first(where: {
+                $0.name == node.name
+            })
+        else { return }
+        let (files, hosts) = (folder.certificates(of: node), [node.host.address])
+        let present = try? files.load().certificate
+        guard present?.holder != .node(founder.id) || present?.hosts != hosts, note(name + "/certs")
+        else { return }
+        try folder.authority.issueFolder(
+            for: .node(founder.id), in: files.path, hosts: hosts, at: time)
+    }
+
+    private mutating func copyCertificates(ofClient name: String, to target: String)
+        throws(SecurityError)
+    {
+        for file in ["ca.pem", "client.pem", "client.key"] {
+            let source = folder.file("ca/\(name)/\(file)")
+            try write("\(target)/\(file)", isDryRun && !source.exists ? Bytes() : source.read())
+        }
+    }
+
+    private mutating func write(_ name: String, _ text: String) throws(SecurityError) {
+        try write(name, Bytes(text))
+    }
+
+    private mutating func write(_ name: String, _ bytes: Bytes) throws(SecurityError) {
+        let file = folder.file(name)
+        if (try? file.read()) != bytes, note(name) { try file.write(bytes) }
+    }
+
+    /// Records a change, and returns whether to make it.
+    private mutating func note(_ name: String) -> Bool {
+        changes.append(name)
+        return !isDryRun
+    }
+}
+
+extension JSON {
+    /// The value as the text of a file, which is also YAML. Each member has a line of its own.
+    var fileText: String { lines(indent: "") + "\n" }
+
+    private func lines(indent: String) -> String {
+        let inner = indent + "  "
+        switch self {
+        case .object(let members) where !members.isEmpty:
+            let rows = members.map {
+                "\(inner)\(JSON.string($0.name).text): \($0.value.lines(indent: inner))"
+            }
+            return "{\n\(rows.joined(separator: ",\n"))\n\(indent)}"
+        case .array(let items) where !items.isEmpty:
+            let rows = items.map { inner + $0.lines(indent: inner) }
+            return "[\n\(rows.joined(separator: ",\n"))\n\(indent)]"
+        default: return text
+        }
+    }
+}
