@@ -8,19 +8,24 @@ extension Simulation {
     var citiesWithoutCopy: [String] {
         guard let directory = cluster.newestDescription else { return [] }
         var cities: [NodeID: String] = [:]
-        for node in directory.nodes where node.state != .leaving {
+        // A leaving node keeps serving reads while the directory reports that no node can follow it.
+        let waiting = Set(directory.obstacles.filter { $0.cause == .noNode }.map(\.node))
+        for node in directory.nodes where node.state != .leaving || waiting.contains(node.id) {
             cities[node.id] = (try? Locality(parsing: node.locality))?.name(at: "city")
         }
+        let staying = directory.nodes.filter { $0.state != .leaving }.compactMap { cities[$0.id] }
+        let states = directory.nodes.map { "\($0.id) \($0.state.name)" }
         return directory.tablets.flatMap { tablet -> [String] in
             guard directory.keyspace(tablet.keyspace)?.policy.localReadsWithin != nil else {
                 return []
             }
             let allowed = directory.keyspace(tablet.keyspace)?.onlyIn ?? []
-            let wanted = Set(cities.values).filter { allowed.isEmpty || allowed.contains($0) }
+            let wanted = Set(staying).filter { allowed.isEmpty || allowed.contains($0) }
             let there = (tablet.voters + tablet.learners).filter { hasReplica($0, of: tablet.id) }
             return wanted.subtracting(there.compactMap { cities[$0.node] }).sorted().map {
                 "tablet \(tablet.id) has no copy in city \($0), only on nodes "
                     + "\(there.map(\.node)); the directory names \(tablet.voters + tablet.learners)"
+                    + "; nodes \(states); obstacles \(directory.obstacles)"
             }
         }
     }
