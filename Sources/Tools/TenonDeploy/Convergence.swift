@@ -41,6 +41,8 @@ package struct Convergence {
     package private(set) var commands: [[String]] = []
     /// The invited nodes, which must be started before the other steps.
     package private(set) var joining: [String] = []
+    /// The joining nodes that may have left a data directory and a certificate behind.
+    private(set) var successors: [String] = []
     /// The members that the file does not name, and whose removal the operator has not confirmed.
     package private(set) var unlisted: [String] = []
     /// The differences that are left alone on purpose.
@@ -93,9 +95,9 @@ package struct Convergence {
         let invited = files.joinFile.exists ? try? files.load().holder : nil
         let member = cluster.directory.node(named: node.name)
         if let member, !cluster.silent.contains(member.id) {
-            // The renewal makes the key of the invitation worthless.
+            // The renewal makes the key of the invitation worthless. A pod cannot write its keys.
             let isRenewed = cluster.rules.revocations.contains { $0.holder == invited }
-            if invited == .node(member.id), !isRenewed {
+            if invited == .node(member.id), !isRenewed, deployment.kubernetes == nil {
                 commands.append(["cert", "renew", node.name])
             }
             return
@@ -108,6 +110,7 @@ package struct Convergence {
             return notes.append("\(node.name) does not answer")
         }
         joining.append(node.name)
+        if member != nil || files.exists && !isInvited { successors.append(node.name) }
         guard !isInvited else { return }
         commands.append(
             ["node", "invite", node.name, "--host=" + node.host.address, "--out=" + files.path]

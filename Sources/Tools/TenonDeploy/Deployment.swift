@@ -97,6 +97,8 @@ package struct Deployment: Sendable {
     var backup: Backup?
     var gateway: Gateway?
     var monitor: Monitor = Monitor()
+    /// Nil for a cluster on hosts.
+    var kubernetes: Kubernetes?
 
     /// All nodes. The first node of a host has the host's name, so a further one renames none.
     package var nodes: [Node] {
@@ -118,6 +120,9 @@ package struct Deployment: Sendable {
         nodes.filter { !$0.isWitness }.map(\.endpoint).joined(separator: ",")
     }
 
+    /// The addresses for the operator, who reaches pods through a forwarded port.
+    package var operatorEndpoints: String { kubernetes == nil ? endpoints : "127.0.0.1:\(port)" }
+
     /// The nodes as a directory would list them.
     package var members: [Directory.Node] {
         nodes.enumerated().map { place, node in
@@ -136,6 +141,11 @@ package struct Deployment: Sendable {
             warnings.append(
                 "the backup is on \(backup.host), beside a node: mount other storage at "
                     + "\(backup.location), or use S3")
+        }
+        if let claim = kubernetes?.backupClaim {
+            warnings.append(
+                "the backup is in the claim \(claim): its storage must outlast this Kubernetes, "
+                    + "or use S3")
         }
         if monitor.host != nil, monitor.alertmanagers.isEmpty {
             warnings.append("alerts reach no person: give \"alertmanagers\" in \"monitor\"")

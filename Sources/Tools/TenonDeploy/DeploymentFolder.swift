@@ -12,6 +12,7 @@ package import TenonSecurity
 ///     hosts/HOST/      nodes/NODE/ with settings and keys, and systemd/ with the units' settings
 ///     prometheus/      the settings and the certificates of Prometheus
 ///     inventory.json   for Ansible
+///     manifests.json   for kubectl, with all keys of the pods; pods.json has their number
 ///     env              the variables for the operator's shell
 package struct DeploymentFolder: Sendable {
     /// The absolute path.

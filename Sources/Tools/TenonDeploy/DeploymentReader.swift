@@ -22,7 +22,8 @@ package struct DeploymentReader {
     ]
 
     private let parsePolicy: PolicyParser
-    private var deployment: Deployment = Deployment()
+    /// The parts that have been read.
+    var deployment: Deployment = Deployment()
 
     /// Returns the deployment in the bytes of a file.
     package static func read(_ bytes: [UInt8], parsePolicy: @escaping PolicyParser)
@@ -34,9 +35,10 @@ package struct DeploymentReader {
         return reader.deployment
     }
 
-    /// Whether the file describes hosts, and not only the nodes of a local cluster.
+    /// Whether the file describes hosts or pods, and not only the nodes of a local cluster.
     package static func describesHosts(_ bytes: [UInt8]) -> Bool {
-        (try? JSONFile.parse(written: bytes).object(of: ["hosts"]))?.known["hosts"] != nil
+        let fields = try? JSONFile.parse(written: bytes).object(of: ["hosts", "kubernetes"]).known
+        return fields?["hosts"] != nil || fields?["kubernetes"] != nil
     }
 
     private mutating func take(_ json: JSONField) throws(JSONError) {
@@ -44,11 +46,19 @@ package struct DeploymentReader {
             json, "the file",
             of: [
                 "hosts", "port", "settings", "keyspaces", "encryption", "backup", "gateway",
-                "monitor", "roundTrips", "roundTripBetweenDatacenters",
+                "monitor", "kubernetes", "roundTrips", "roundTripBetweenDatacenters",
             ])
         deployment.port = try file.number("port", in: 1_024...65_000) ?? deployment.port
         let common = try settings(in: file)
-        for item in try file.fields.required("hosts").items() { try takeHost(item, common) }
+        if let json = file.fields["kubernetes"] {
+            guard file.fields["hosts"] == nil else {
+                throw file.problem("hosts", "cannot stand beside \"kubernetes\": remove one")
+            }
+            let (kubernetes, hosts) = try Kubernetes.read(json, settings: common)
+            (deployment.kubernetes, deployment.hosts) = (kubernetes, hosts)
+        } else {
+            for item in try file.fields.required("hosts").items() { try takeHost(item, common) }
+        }
         try checkNodes()
         for item in file.items("keyspaces") { try takeKeyspace(item) }
         try takeEncryption(file)
@@ -107,7 +117,7 @@ package struct DeploymentReader {
     }
 
     /// The units hide or protect these folders.
-    private func requireVisible(_ path: String, _ name: String, _ section: Section)
+    func requireVisible(_ path: String, _ name: String, _ section: Section)
         throws(JSONError)
     {
         let hidden = ["/home/", "/root/", "/tmp/", "/var/tmp/", "/run/", "/dev/", "/etc/", "/usr/"]
@@ -153,18 +163,6 @@ package struct DeploymentReader {
         return settings
     }
 
-    /// Returns the host that a field names; nil without the field.
-    private func hosts(_ name: String, in section: Section) throws(JSONError) -> [String] {
-        let names = try section.texts(name, .name)
-        for host in names where !deployment.hosts.contains(where: { $0.name == host }) {
-            throw section.problem(name, "names \(host), which is not in \"hosts\"")
-        }
-        guard Set(names).count == names.count, name == "hosts" || names.count <= 1 else {
-            throw section.problem(name, "names too many hosts, or one twice")
-        }
-        return names
-    }
-
     // MARK: The cluster
 
     private mutating func takeKeyspace(_ json: JSONField) throws(JSONError) {
@@ -191,7 +189,7 @@ package struct DeploymentReader {
         try addKeyspace(name, options)
     }
 
-    private mutating func addKeyspace(_ name: String, _ options: [String]) throws(JSONError) {
+    mutating func addKeyspace(_ name: String, _ options: [String]) throws(JSONError) {
         do {
             deployment.keyspaces.append(
                 Deployment.Keyspace(
@@ -212,76 +210,6 @@ package struct DeploymentReader {
         }
         deployment.masterKey = .given(source)
     }
-
-    // MARK: Services
-
-    private mutating func takeBackup(_ file: Section) throws(JSONError) {
-        guard !file.isOff("backup") else { return }
-        guard let json = file.fields["backup"] else {
-            throw JSONError(
-                "\"backup\" is missing: give {\"to\": \"s3://BUCKET/PATH\"}, a folder, or false")
-        }
-        let section = try Section(
-            json, "\"backup\"", of: ["to", "host", "every", "keep", "endpoint", "region"])
-        var backup = try Deployment.Backup(
-            location: section.required("to", .location),
-            host: hosts("host", in: section).first ?? deployment.hosts[0].name, options: [])
-        for (name, standard, most) in [("every", "60s", "10m"), ("keep", "30d", "36500d")] {
-            let text = try section.text(name, .word) ?? standard
-            guard let span = TimeSpan(text: text), span > .zero,
-                span <= TimeSpan(text: most) ?? span
-            else {
-                throw section.problem(name, "must be a time such as \(standard), up to \(most)")
-            }
-            backup.options.append("--\(name)=\(text)")
-        }
-        for (name, variable) in [("endpoint", "AWS_ENDPOINT_URL"), ("region", "AWS_REGION")] {
-            guard let value = try section.text(name, .word) else { continue }
-            guard backup.isInS3 else { throw section.problem(name, "needs a backup in S3") }
-            backup.environment.append((variable, value))
-        }
-        if !backup.isInS3 { try checkFolder(of: backup, section) }
-        deployment.backup = backup
-    }
-
-    private func checkFolder(of backup: Deployment.Backup, _ section: Section) throws(JSONError) {
-        try requireVisible(backup.location, "to", section)
-        guard section.fields["host"] != nil else {
-            throw section.problem("host", "is missing: name the host with the folder")
-        }
-        for node in deployment.nodes
-        where node.host.name == backup.host
-            && (node.data + "/").overlaps(path: backup.location + "/")
-        {
-            throw section.problem("to", "overlaps the data of \(node.name)")
-        }
-    }
-
-    private mutating func takeGateway(_ file: Section) throws(JSONError) {
-        guard let json = file.fields["gateway"], !file.isOff("gateway") else { return }
-        let section = try Section(json, "\"gateway\"", of: ["hosts", "keyspace"])
-        let gateway = try Deployment.Gateway(
-            hosts: hosts("hosts", in: section),
-            keyspace: section.text("keyspace", .name) ?? "etcd")
-        guard !gateway.hosts.isEmpty else { throw section.problem("hosts", "must name a host") }
-        // A gateway's keyspace has a single tablet.
-        let listed = deployment.keyspaces.first { $0.name == gateway.keyspace }
-        guard listed?.settings.splitAboveBytes ?? 0 == 0 else {
-            throw section.problem("keyspace", "must not split: remove its \"split-above\"")
-        }
-        deployment.keyspaces.removeAll { $0.name == gateway.keyspace }
-        try addKeyspace(gateway.keyspace, (listed?.options ?? []) + ["--split-above=never"])
-        deployment.gateway = gateway
-    }
-
-    private mutating func takeMonitor(_ file: Section) throws(JSONError) {
-        guard !file.isOff("monitor") else { return }
-        deployment.monitor.host = deployment.backup?.host ?? deployment.hosts[0].name
-        guard let json = file.fields["monitor"], (try? json.flag()) != true else { return }
-        let section = try Section(json, "\"monitor\"", of: ["host", "alertmanagers"])
-        deployment.monitor.host = try hosts("host", in: section).first ?? deployment.monitor.host
-        deployment.monitor.alertmanagers = try section.texts("alertmanagers", .endpoint)
-    }
 }
 
 extension JSONField {
@@ -294,7 +222,7 @@ extension JSONField {
 
 extension String {
     /// Whether one of two folders contains the other. Both end in a slash.
-    fileprivate func overlaps(path other: String) -> Bool {
+    func overlaps(path other: String) -> Bool {
         hasPrefix(other) || other.hasPrefix(self)
     }
 }

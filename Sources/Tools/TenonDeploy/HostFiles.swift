@@ -29,10 +29,12 @@ struct HostFiles {
             if let backup = backup(on: host) { files.append(dropIn(of: backup, on: host)) }
             if let gateway = gateway(on: host) { files.append(dropIn(of: gateway, on: host)) }
         }
-        return files + [
-            ("prometheus/prometheus.yml", prometheus.fileText),
-            ("inventory.json", inventory.fileText), ("env", environment),
-        ]
+        return files + [("inventory.json", inventory.fileText)] + common
+    }
+
+    /// The files that a cluster on Kubernetes has too.
+    var common: [(name: String, text: String)] {
+        [("prometheus/prometheus.yml", prometheus.fileText), ("env", environment)]
     }
 
     private func backup(on host: Deployment.Host) -> Deployment.Backup? {
@@ -104,39 +106,49 @@ struct HostFiles {
 
     // MARK: The operator's tools
 
-    private var prometheus: JSON {
-        func targets(_ list: [String]) -> JSON { [["targets": .strings(list)]] }
-        let nodes = deployment.nodes.map { $0.host.endpoint(port: $0.httpPort) }
+    private func targets(_ list: [String]) -> JSON { [["targets": .strings(list)]] }
+
+    private var httpEndpoints: [String] {
+        deployment.nodes.map { $0.host.endpoint(port: $0.httpPort) }
+    }
+
+    /// Returns the jobs of Prometheus, which finds its own files in the folder `certificates`.
+    func jobs(certificates: String) -> JSON {
+        let tls: JSON = [
+            "ca_file": .string(certificates + "/ca.pem"),
+            "cert_file": .string(certificates + "/client.pem"),
+            "key_file": .string(certificates + "/client.key"),
+        ]
         var jobs: [JSON] = [
             [
-                "job_name": "tenon", "scheme": "https",
-                "tls_config": [
-                    "ca_file": "certs/ca.pem", "cert_file": "certs/client.pem",
-                    "key_file": "certs/client.key",
-                ],
-                "static_configs": targets(nodes),
+                "job_name": "tenon", "scheme": "https", "tls_config": tls,
+                "static_configs": targets(httpEndpoints),
             ]
         ]
-        var rules: [String] = ["/usr/share/tenon/alerts.yml"]
         let gateways = deployment.hosts.filter { gateway(on: $0) != nil }
             .map { $0.endpoint(port: Deployment.Gateway.monitorPort) }
         if !gateways.isEmpty {
             jobs.append(["job_name": "tenon-gateway", "static_configs": targets(gateways)])
-            rules.append("/usr/share/tenon/gateway-alerts.yml")
         }
+        return .array(jobs)
+    }
+
+    private var prometheus: JSON {
+        var rules: [String] = ["/usr/share/tenon/alerts.yml"]
+        if deployment.gateway != nil { rules.append("/usr/share/tenon/gateway-alerts.yml") }
         let receivers = deployment.monitor.alertmanagers
         return [
             "global": [
                 "scrape_interval": "5s", "evaluation_interval": "5s",
                 "external_labels": [
-                    "tenon_runbooks": .string("https://\(nodes[0])/console/runbooks")
+                    "tenon_runbooks": .string("https://\(httpEndpoints[0])/console/runbooks")
                 ],
             ],
             "rule_files": .strings(rules),
             "alerting": [
                 "alertmanagers": receivers.isEmpty ? [] : [["static_configs": targets(receivers)]]
             ],
-            "scrape_configs": .array(jobs),
+            "scrape_configs": jobs(certificates: "certs"),
         ]
     }
 
@@ -163,7 +175,7 @@ struct HostFiles {
 
     private var environment: String {
         [
-            ("TENON_ENDPOINTS", deployment.endpoints), ("TENON_CA", folder.authority.path),
+            ("TENON_ENDPOINTS", deployment.operatorEndpoints), ("TENON_CA", folder.authority.path),
             ("TENON_CERTS", folder.certificates(ofClient: AccessRules.firstPrincipal).path),
         ].map { "export \($0)='\($1.replacing("'", with: #"'\''"#))'\n" }.joined()
     }

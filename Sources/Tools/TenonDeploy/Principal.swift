@@ -27,6 +27,7 @@ struct Principal {
                 Principal(
                     name: gateway, rule: "\(served.keyspace): read,write,export",
                     hosts: deployment.hosts.filter { served.hosts.contains($0.name) }.map(\.address)
+                        + (deployment.kubernetes?.gatewayAddresses ?? [])
                 ))
         }
         return all

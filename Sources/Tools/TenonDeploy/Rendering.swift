@@ -29,9 +29,10 @@ package struct Rendering {
         try self.init(deployment, source: source, in: folder, isDryRun: isDryRun, at: .now)
     }
 
+    /// - Parameter members: as for ``PodRecord``.
     init(
         _ deployment: Deployment, source: [UInt8], in folder: DeploymentFolder, isDryRun: Bool,
-        at time: WallTime
+        at time: WallTime, members: [String]? = nil
     ) throws(SecurityError) {
         (self.deployment, self.folder, self.isDryRun, self.time) = (
             deployment, folder, isDryRun, time
@@ -39,13 +40,25 @@ package struct Rendering {
         history = try DeploymentHistory(in: folder)
         try requireSecrets()
         try history.take(deployment)
+        let pods = try deployment.kubernetes.map { kubernetes throws(SecurityError) in
+            try PodRecord(
+                kubernetes, nodeCount: deployment.nodes.count, members: members, in: folder)
+        }
 
         if !folder.authority.exists, note("ca") { try folder.authority.create(at: time) }
         for client in Principal.all(of: deployment) { try issue(client) }
         for node in deployment.nodes { try writeSecrets(of: node) }
         // The history follows the keys, so that it never names a key that was not written.
         try write("history.json", history.json.fileText)
-        for (name, text) in HostFiles(deployment, history, folder).all { try write(name, text) }
+        let files = HostFiles(deployment, history, folder)
+        for (name, text) in pods == nil ? files.all : files.common { try write(name, text) }
+        if let pods, let kubernetes = deployment.kubernetes {
+            let manifests = Manifests(
+                deployment: deployment, kubernetes: kubernetes, record: pods, history: history,
+                folder: folder, isDryRun: isDryRun)
+            try write(PodRecord.file, pods.json.fileText)
+            try write(Kubernetes.manifests, manifests.list().fileText)
+        }
         try copyCertificates(ofClient: Principal.prometheus, to: "prometheus/certs")
         try write("topology.json", Bytes(source))
     }

@@ -5,7 +5,7 @@ import TenonText
 struct Section {
     /// The kinds of texts. None has a character that a unit, a shell or a template interprets.
     enum Form {
-        case name, place, address, endpoint, path, location, word
+        case name, place, address, endpoint, path, location, word, image
 
         fileprivate var rule: String {
             switch self {
@@ -15,6 +15,7 @@ struct Section {
             case .endpoint: "HOST:PORT"
             case .path: "an absolute path of letters, digits, -, _ and ."
             case .location: "an absolute path or s3://BUCKET/PATH, of letters, digits, -, _ and ."
+            case .image: "the name of an image, such as registry.example/tenon:VERSION"
             case .word: "letters, digits, -, _, ., : and /"
             }
         }
@@ -37,6 +38,7 @@ struct Section {
                     && parts.dropFirst().allSatisfy { !["", ".", ".."].contains($0) }
             case .location:
                 return Form.path.accepts(text.hasPrefix("s3://") ? String(text.dropFirst(4)) : text)
+            case .image: return isPlain(besides: "-_.:/@")
             case .word: return isPlain(besides: "-_.:/")
             }
         }

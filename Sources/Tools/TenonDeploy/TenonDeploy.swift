@@ -31,3 +31,4 @@
 // - `Deployment.swift`: the contents of the file.
 // - `Rendering.swift`: the order in which the folder is written.
 // - `Convergence.swift`: the difference between the file and the cluster.
+// - `Kubernetes/Manifests.swift`: the objects for kubectl.

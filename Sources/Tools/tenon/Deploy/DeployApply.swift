@@ -60,14 +60,19 @@ struct DeployApply: AsyncParsableCommand {
                 .deployment
             // The shell's variables may name another cluster.
             var connection = connection
-            connection.endpoints = connection.endpoints ?? deployment.endpoints
+            connection.endpoints = connection.endpoints ?? deployment.operatorEndpoints
             connection.certs =
                 connection.certs ?? folder.certificates(ofClient: AccessRules.firstPrincipal).path
             try await connection.withClient { client in
                 let cluster = try await describe(client, for: folder)
                 let plan = try Convergence(deployment, in: folder, cluster, consent)
                 for command in dryRun ? [] : plan.commands { try run(command, connection, folder) }
-                try conclude(plan, folder)
+                var steps: [String] = []
+                if !dryRun, let kubectl = KubectlSteps(deployment, in: folder) {
+                    let members = try await client.describeAtLeader().nodes.map(\.name)
+                    steps = try kubectl.follow(plan, members: members)
+                }
+                try conclude(plan, folder, next: steps)
             }
         }
     }
@@ -109,8 +114,12 @@ struct DeployApply: AsyncParsableCommand {
         environment["TENON_CERTS"] = connection.certs
         environment["TENON_CA"] = folder.authority.path
         process.environment = environment
-        process.standardOutput = FileHandle.standardError
+        let output = Foundation.Pipe()
+        process.standardOutput = output
         try process.run()
+        let said = String(
+            decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
+        for line in said.split(separator: "\n") { Console.note(String(line)) }
         process.waitUntilExit()
         guard process.terminationReason == .exit, process.terminationStatus == 0 else {
             throw Exit.unknown.reporting(
@@ -123,7 +132,7 @@ struct DeployApply: AsyncParsableCommand {
         (["tenon"] + command.map { $0.contains(" ") ? "'\($0)'" : $0 }).joined(separator: " ")
     }
 
-    private func conclude(_ plan: Convergence, _ folder: DeploymentFolder) throws {
+    private func conclude(_ plan: Convergence, _ folder: DeploymentFolder, next: [String]) throws {
         var notes = plan.notes
         if folder.recoveryKey.exists {
             notes.append("move \(folder.recoveryKey.path) offline, and apart from the backups")
@@ -133,12 +142,13 @@ struct DeployApply: AsyncParsableCommand {
             let answer: JSON = [
                 "commands": .strings(commands), "joining": .strings(plan.joining),
                 "unlisted": .strings(plan.unlisted), "notes": .strings(notes),
-                "dryRun": .bool(dryRun),
+                "next": .strings(next), "dryRun": .bool(dryRun),
             ]
             print(answer.text)
         } else {
             for command in dryRun ? commands : [] { print("would run: \(command)") }
             for note in notes { print("note: \(note)") }
+            for step in next { print("next: \(step)") }
         }
         guard plan.joining.isEmpty else {
             throw Exit.negative.reporting(
@@ -150,6 +160,8 @@ struct DeployApply: AsyncParsableCommand {
                 "the file lacks the members \(plan.unlisted.joined(separator: ", ")): add them, or "
                     + "confirm their removal with --remove NAME")
         }
-        if !json, !dryRun || commands.isEmpty { print("the cluster matches the file") }
+        if !json, next.isEmpty, !dryRun || commands.isEmpty {
+            print("the cluster matches the file")
+        }
     }
 }

@@ -57,6 +57,9 @@ struct DeployCommand: AsyncParsableCommand {
                 print(survival.text)
                 for warning in deployment.warnings { print("warning: \(warning)") }
                 print(summary(of: rendering.changes))
+                guard !dryRun, !rendering.changes.isEmpty else { return }
+                let steps = KubectlSteps(deployment, in: DeploymentFolder(out))?.afterRendering
+                for step in steps ?? [] { print("next: \(step)") }
             }
         }
 

@@ -1,0 +1,124 @@
+import TenonCore
+import TenonText
+import TenonWire
+
+/// The sections of the services beside the nodes.
+extension DeploymentReader {
+    /// The most gateways on Kubernetes.
+    private static let gatewaysMax: Int = 16
+
+    mutating func takeBackup(_ file: Section) throws(JSONError) {
+        guard !file.isOff("backup") else { return }
+        guard let json = file.fields["backup"] else {
+            throw JSONError(
+                "\"backup\" is missing: give {\"to\": \"s3://BUCKET/PATH\"}, a folder, or false")
+        }
+        let place = deployment.kubernetes == nil ? "host" : "claim"
+        let section = try Section(
+            json, "\"backup\"", of: ["to", place, "every", "keep", "endpoint", "region"])
+        var backup = try Deployment.Backup(
+            location: section.required("to", .location),
+            host: hosts("host", in: section).first ?? deployment.hosts[0].name, options: [])
+        for (name, standard, most) in [("every", "60s", "10m"), ("keep", "30d", "36500d")] {
+            let text = try section.text(name, .word) ?? standard
+            guard let span = TimeSpan(text: text), span > .zero,
+                span <= TimeSpan(text: most) ?? span
+            else {
+                throw section.problem(name, "must be a time such as \(standard), up to \(most)")
+            }
+            backup.options.append("--\(name)=\(text)")
+        }
+        for (name, variable) in [("endpoint", "AWS_ENDPOINT_URL"), ("region", "AWS_REGION")] {
+            guard let value = try section.text(name, .word) else { continue }
+            guard backup.isInS3 else { throw section.problem(name, "needs a backup in S3") }
+            backup.environment.append((variable, value))
+        }
+        if deployment.kubernetes != nil {
+            backup.host = Kubernetes.backup
+            try takeClaim(of: backup, section)
+        } else if !backup.isInS3 {
+            try checkFolder(of: backup, section)
+        }
+        deployment.backup = backup
+    }
+
+    private mutating func takeClaim(of backup: Deployment.Backup, _ section: Section)
+        throws(JSONError)
+    {
+        let claim = try Kubernetes.objectName("claim", in: section)
+        guard (claim == nil) == backup.isInS3 else {
+            throw section.problem(
+                "claim",
+                backup.isInS3
+                    ? "cannot stand beside a backup in S3"
+                    : "is missing: name the PersistentVolumeClaim with the folder")
+        }
+        deployment.kubernetes?.backupClaim = claim
+    }
+
+    private func checkFolder(of backup: Deployment.Backup, _ section: Section) throws(JSONError) {
+        try requireVisible(backup.location, "to", section)
+        guard section.fields["host"] != nil else {
+            throw section.problem("host", "is missing: name the host with the folder")
+        }
+        for node in deployment.nodes
+        where node.host.name == backup.host
+            && (node.data + "/").overlaps(path: backup.location + "/")
+        {
+            throw section.problem("to", "overlaps the data of \(node.name)")
+        }
+    }
+
+    mutating func takeGateway(_ file: Section) throws(JSONError) {
+        guard let json = file.fields["gateway"], !file.isOff("gateway") else { return }
+        let place = deployment.kubernetes == nil ? "hosts" : "pods"
+        let section = try Section(json, "\"gateway\"", of: [place, "keyspace"])
+        let gateway = try Deployment.Gateway(
+            hosts: deployment.kubernetes == nil ? hosts("hosts", in: section) : addPods(section),
+            keyspace: section.text("keyspace", .name) ?? "etcd")
+        guard !gateway.hosts.isEmpty else { throw section.problem("hosts", "must name a host") }
+        // A gateway's keyspace has a single tablet.
+        let listed = deployment.keyspaces.first { $0.name == gateway.keyspace }
+        guard listed?.settings.splitAboveBytes ?? 0 == 0 else {
+            throw section.problem("keyspace", "must not split: remove its \"split-above\"")
+        }
+        deployment.keyspaces.removeAll { $0.name == gateway.keyspace }
+        try addKeyspace(gateway.keyspace, (listed?.options ?? []) + ["--split-above=never"])
+        deployment.gateway = gateway
+    }
+
+    /// Adds a host for each gateway's pod, and returns their names.
+    private mutating func addPods(_ section: Section) throws(JSONError) -> [String] {
+        guard let kubernetes = deployment.kubernetes else { return [] }
+        let count = try section.number("pods", in: 1...Self.gatewaysMax) ?? 2
+        let pods = (0..<count).map(kubernetes.host(ofGateway:))
+        deployment.hosts += pods
+        return pods.map(\.name)
+    }
+
+    mutating func takeMonitor(_ file: Section) throws(JSONError) {
+        guard !file.isOff("monitor") else { return }
+        // On Kubernetes, the operator has their own Prometheus.
+        let isOnHosts = deployment.kubernetes == nil
+        if isOnHosts {
+            deployment.monitor.host = deployment.backup?.host ?? deployment.hosts[0].name
+        }
+        guard let json = file.fields["monitor"], (try? json.flag()) != true else { return }
+        let section = try Section(
+            json, "\"monitor\"", of: (isOnHosts ? ["host"] : []) + ["alertmanagers"])
+        deployment.monitor.host = try hosts("host", in: section).first ?? deployment.monitor.host
+        deployment.monitor.alertmanagers = try section.texts("alertmanagers", .endpoint)
+    }
+
+    /// Returns the host that a field names; nil without the field.
+    private func hosts(_ name: String, in section: Section) throws(JSONError) -> [String] {
+        let names = try section.texts(name, .name)
+        for host in names where !deployment.hosts.contains(where: { $0.name == host }) {
+            throw section.problem(name, "names \(host), which is not in \"hosts\"")
+        }
+        guard Set(names).count == names.count, name == "hosts" || names.count <= 1 else {
+            throw section.problem(name, "names too many hosts, or one twice")
+        }
+        return names
+    }
+}
