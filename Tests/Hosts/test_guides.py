@@ -11,7 +11,7 @@ from pages import Reader, Step, steps_of
 class Guides(unittest.TestCase):
     def test_a_reader_deploys_secures_and_recovers_one_cluster(self) -> None:
         reader = Reader(self.enterContext(contextlib.closing(Network())))
-        for page in "Deploy.md", "Secure.md", "Recover.md":
+        for page in "DeployByHand.md", "Secure.md", "Recover.md":
             steps = steps_of((ROOT / "Docs/Guides" / page).read_text())
             self.assertTrue(steps, page)
             for step in steps:

@@ -1,4 +1,4 @@
-"""A deployed cluster: one host for each node, set up by the commands of Docs/Guides/Deploy.md.
+"""A deployed cluster: one host for each node, set up by the commands of Docs/Guides/DeployByHand.md.
 
     with Hosts(THREE_CITIES) as hosts:
         hosts.network.cut("shanghai")

@@ -207,7 +207,7 @@ struct Serve: AsyncParsableCommand {
 }
 
 extension ServerError {
-    /// The exit code of `tenon serve`. The service in `Docs/Guides/Deploy.md` restarts the node
+    /// The exit code of `tenon serve`. The service in `deploy/packaging` restarts the node
     /// after code 1, but not after code 2.
     var exitCode: ExitCode { ExitCode(isFinal ? 2 : 1) }
 }
