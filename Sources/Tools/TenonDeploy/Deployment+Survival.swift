@@ -5,7 +5,7 @@ package import TenonText
 import TenonWire
 
 extension Deployment {
-    /// Returns the losses that each keyspace will survive. The directory's own checks and its
+    /// Returns the losses that the file's keyspaces will survive. The directory's own checks and its
     /// planner compute them.
     ///
     /// - Throws: if the nodes cannot keep the policy of a keyspace.
@@ -13,9 +13,8 @@ extension Deployment {
         var directory = Directory(nodes: members, keyspaces: [], tablets: [])
         directory.logic = ClusterLogic(.newest)
         let standard = Keyspace(name: "default", options: [], settings: KeyspaceSettings())
-        let listsDefault = keyspaces.contains { $0.name == standard.name }
         var planned = directory
-        for (place, keyspace) in ((listsDefault ? [] : [standard]) + keyspaces).enumerated() {
+        for (place, keyspace) in (keyspaces.isEmpty ? [standard] : keyspaces).enumerated() {
             let placed: Directory
             do throws(Refusal) {
                 placed = try directory.rehearsing(

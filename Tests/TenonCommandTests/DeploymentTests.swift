@@ -1,0 +1,234 @@
+import Foundation
+import TenonAuthority
+import TenonCore
+import TenonOperations
+import TenonSecurity
+import TenonText
+import TenonWire
+import Testing
+
+@testable import TenonDeploy
+@testable import tenon
+
+/// The files of `tenon deploy render`. `DeployTests` runs a cluster with them.
+@Suite("A topology file for hosts")
+final class DeploymentTests {
+    private let folder = DeploymentFolder(NSTemporaryDirectory() + "tenon-deploy-\(UUID())")
+
+    deinit { try? FileManager.default.removeItem(atPath: folder.path) }
+
+    private static func host(_ number: Int, _ more: String = "") -> String {
+        #"{"name": "h\#(number)", "address": "10.0.0.\#(number)", "city": "a", "dc": "d\#(number)"\#(more)}"#
+    }
+
+    private static func file(
+        _ hosts: [String] = [host(1), host(2), host(3)], _ rest: String = #""backup": false"#
+    ) -> String {
+        #"{"hosts": [\#(hosts.joined(separator: ","))], \#(rest)}"#
+    }
+
+    private func read(_ text: String) async throws -> Deployment {
+        try await Deployment.read(Array(text.utf8), from: "file").deployment
+    }
+
+    @discardableResult
+    private func render(_ text: String = file(), isDryRun: Bool = false, at time: WallTime = .now)
+        async throws -> [String]
+    {
+        try Rendering(
+            await read(text), source: Array(text.utf8), in: folder, isDryRun: isDryRun, at: time
+        ).changes
+    }
+
+    /// Renders three hosts, as if their cluster had answered.
+    private func found() async throws {
+        try await render()
+        try folder.bind(toCluster: "one")
+    }
+
+    private func contents() throws -> [String: Data] {
+        var files: [String: Data] = [:]
+        for name in try FileManager.default.subpathsOfDirectory(atPath: folder.path) {
+            files[name] = FileManager.default.contents(atPath: folder.path + "/" + name)
+        }
+        return files
+    }
+
+    private func refusal(of text: String) async -> String {
+        do {
+            try await render(text)
+            return "accepted"
+        } catch {
+            return "\(error)"
+        }
+    }
+
+    // MARK: Mistakes
+
+    private static let mistakes: [(String, String)] = [
+        (file([host(1), host(2, #", "adress": 1"#)]), #""adress" is unknown in "hosts", place 2"#),
+        (file([host(1), host(1)]), #""name" of host h1 stands twice"#),
+        (file([host(1).replacing("10.0.0.1", with: "a:7501")]), #""address" of host h1 must be"#),
+        (file([host(1).replacing("d1", with: "{{ x }}")]), #""dc" of host h1 must be"#),
+        (file([host(1), host(2).replacing(#""a""#, with: #""A""#)]), "is spelt a for h1"),
+        (file([host(1), host(2).replacing("0.2", with: "0.1")]), "is also that of h1"),
+        (file([host(1, #", "data": "/srv/a\nUser=root""#)]), #""data" of host h1 must be"#),
+        (file([host(1, #", "data": "/srv/../etc""#)]), #""data" of host h1 must be"#),
+        (file([host(1, #", "data": "/home/a""#)]), "which a service cannot use"),
+        (file([host(1, #", "data": ["/srv/a", "/srv/a/b"]"#)]), "within another directory"),
+        (file([host(1, #", "nodes": 2, "data": "/srv/a""#)]), "for each of its 2 nodes"),
+        (file([host(1, #", "nodes": 2"#), host(2).replacing("h2", with: "h1-2")]), "a node h1-2"),
+        (file([host(1, #", "witness": true"#)]), "not only witnesses"),
+        (file([host(1, #", "settings": {"insecure": true}"#)]), #""insecure" of host h1"#),
+        (file([host(1, #", "settings": {"retention": "soon"}"#)]), "host h1: "),
+        (file([host(1)], #""port": 7501"#), #""backup" is missing"#),
+        (file([host(1)], #""backup": {"to": "/srv/b"}"#), #""host" of "backup" is missing"#),
+        (file([host(1)], #""backup": {"to": "/srv/b", "host": "h9"}"#), "names h9"),
+        (file([host(1)], #""backup": {"to": "/var/lib/tenon", "host": "h1"}"#), "data of h1"),
+        (file([host(1)], #""backup": {"to": "s3://b/c", "every": "1h"}"#), "up to 10m"),
+        (file([host(1)], #""backup": false, "encryption": {"masterKey": "x"}"#), "file:/PATH"),
+        (keyspace(#""survive": "planet""#), "keyspace k: "),
+        (keyspace(#""survive": "city""#), "keyspace k: "),
+        (keyspace(#""home": "=elsewhere""#), "elsewhere"),
+    ]
+
+    private static func keyspace(_ options: String) -> String {
+        file(
+            [host(1), host(2), host(3)],
+            #""backup": false, "keyspaces": [{"name": "k", \#(options)}]"#)
+    }
+
+    @Test(arguments: mistakes)
+    func `a mistake names its place, and nothing is written`(text: String, words: String) async {
+        #expect(await refusal(of: text).contains(words))
+        #expect(!FileManager.default.fileExists(atPath: folder.path))
+    }
+
+    @Test func `the file's keyspaces are judged on its hosts`() async throws {
+        let text = Self.keyspace(#""survive": "dc", "replicas": 3"#)
+        let survival = try await read(text).survival()
+        #expect(survival.risks.isEmpty)
+        #expect(survival.text.contains(/k +dc +1 +3 +by itself +by itself +not: a/))
+    }
+
+    // MARK: The folder
+
+    @Test func `a second run and a dry run change nothing, and only the owner can read`()
+        async throws
+    {
+        #expect(try await !render(isDryRun: true).isEmpty)
+        #expect(!FileManager.default.fileExists(atPath: folder.path))
+        try await render()
+        let before = try contents()
+        #expect(try await render() == [])
+        #expect(try contents() == before)
+        for name in try FileManager.default.subpathsOfDirectory(atPath: folder.path) + ["."] {
+            let attributes = try FileManager.default.attributesOfItem(
+                atPath: folder.path + "/" + name)
+            #expect(try #require(attributes[.posixPermissions] as? Int) & 0o077 == 0, "\(name)")
+        }
+        let keys = before.filter { $0.key.hasSuffix("master.key") }.values
+        #expect(Set(keys).count == 3)
+    }
+
+    @Test func `a new host changes no file of a node, and is no founder`() async throws {
+        try await found()
+        let more = [Self.host(0, #", "nodes": 2"#)] + (1...3).map { Self.host($0) }
+        let changes = try await render(Self.file(more))
+        #expect(changes.filter { $0.hasPrefix("hosts/") && !$0.hasPrefix("hosts/h0/") } == [])
+        let settings = try #require(folder.file("hosts/h0/nodes/h0-2/node.json").read().text)
+        #expect(settings.contains("10.0.0.0:7502") && !settings.contains(#""cluster""#))
+        #expect(!changes.contains { $0.hasSuffix("/certs") })
+    }
+
+    @Test func `until the cluster answers, the founders follow the file`() async throws {
+        try await render()
+        let text = Self.file((0...2).map { Self.host($0) })
+        try await render(text)
+        let holders = try await read(text).nodes.map {
+            try folder.certificates(of: $0).load().holder
+        }
+        #expect(holders == (1...3).map { Holder.node(NodeID($0)) })
+    }
+
+    @Test(arguments: [
+        (file().replacing("10.0.0.2", with: "10.0.0.9"), "the address of node h2 would change"),
+        (file([host(1, #", "data": "/srv/a""#)]), "the data directory of node h1 would change"),
+        (file([host(1), host(2, #", "witness": true"#)]), #""witness" of node h2 would change"#),
+        (file([host(1)], #""backup": false, "encryption": false"#), "cannot be turned off"),
+        (file([host(1)], #""backup": false, "encryption": {"masterKey": "file:/k"}"#), "rewrap"),
+    ])
+    func `a change that would strand a member is refused`(text: String, words: String) async throws
+    {
+        try await found()
+        let before = try contents()
+        #expect(await refusal(of: text).contains(words))
+        #expect(try contents() == before)
+    }
+
+    @Test(arguments: ["ca/ca.key", "hosts/h2/nodes/h2/master.key"])
+    func `a lost secret is never replaced`(name: String) async throws {
+        try await found()
+        try folder.file(name).remove()
+        #expect(await refusal(of: Self.file()).contains(name + " is missing"))
+        #expect(!folder.file(name).exists)
+    }
+
+    @Test func `clients are renewed in their last 90 days`() async throws {
+        try await found()
+        #expect(try await render(at: WallTime.now.later(by: .days(270))) == [])
+        let changes = try await render(at: WallTime.now.later(by: .days(280)))
+        #expect(changes.filter { $0.hasPrefix("ca") } == ["ca/admin", "ca/prometheus"])
+    }
+
+    @Test func `the folder refuses another cluster`() async throws {
+        try await found()
+        try folder.bind(toCluster: "one")
+        #expect(throws: SecurityError.self) { try self.folder.bind(toCluster: "two") }
+    }
+
+    // MARK: The running cluster
+
+    private func plan(
+        _ text: String, silent: Set<NodeID> = [], keyspace: Directory.Keyspace? = nil,
+        _ decide: (inout Convergence.Consent) -> Void = { _ in }
+    ) async throws -> Convergence {
+        var directory = Directory(
+            nodes: try await read(Self.file()).members, keyspaces: keyspace.map { [$0] } ?? [],
+            tablets: [])
+        directory.logic = ClusterLogic(.newest)
+        var consent = Convergence.Consent()
+        decide(&consent)
+        return try Convergence(
+            await read(text), in: folder,
+            Convergence.Cluster(directory, .founding, silent: silent, at: .now), consent)
+    }
+
+    @Test func `only a silent member that the operator names is replaced`() async throws {
+        try await found()
+        #expect(try await plan(Self.file(), silent: [NodeID(2)]).joining == [])
+        #expect(try await plan(Self.file()) { $0.replacements = ["h2"] }.joining == [])
+        let both = try await plan(Self.file(), silent: [NodeID(2), NodeID(3)]) {
+            $0.replacements = ["h2"]
+        }
+        #expect(both.commands.map { [$0[2], $0[5]] } == [["h2", "--replace"]])
+    }
+
+    @Test func `a lifted rule stays lifted`() async throws {
+        try await found()
+        var keyspace = Directory.Keyspace(id: .default, name: "k")
+        let text = Self.keyspace(#""ack": "dc""#)
+        let alter = ["keyspace", "alter", "k", "--ack=dc"]
+        #expect(
+            try await plan(text, keyspace: keyspace).commands.contains(alter))
+        keyspace.lift = .first
+        #expect(
+            try await !plan(text, keyspace: keyspace).commands.contains(alter))
+    }
+
+    @Test func `before a restore, the cluster is only encrypted`() async throws {
+        try await found()
+        let plan = try await plan(Self.keyspace(#""ack": "dc""#)) { $0.isForRestore = true }
+        #expect(plan.commands == [["key", "enable"]])
+    }
+}
