@@ -33,7 +33,8 @@ enum NodeSettings {
 
     /// Lets the node's own reader judge the settings.
     static func check(_ node: Deployment.Node) async throws(JSONError) {
-        var flags: [String: String] = ["cluster": "\(node.name)=\(node.endpoint)"]
+        // The reader would look for an invitation in the data directory of this machine.
+        var flags = ["cluster": "\(node.name)=\(node.endpoint)", "node-certs": "/dev/null"]
         for member in common(of: node) {
             flags[member.name] =
                 if case .string(let text) = member.value { text } else {
