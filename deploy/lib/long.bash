@@ -5,7 +5,7 @@
 # shellcheck disable=SC2034 # deploy/test reads it.
 readonly long_parts=(thread address fuzz s3 vault kubernetes patroni clients traits packages
     platforms benchmarks cost hosts network drills verdicts responsiveness aging growth large soak
-    layouts sweep)
+    models layouts sweep)
 
 # Runs the command $@ with the release program as its last argument.
 with_release() {
@@ -85,6 +85,8 @@ long_soak() {
     step "try as a new user would" deploy/try
     step "soak three nodes" deploy/soak
 }
+
+long_models() { step "check the formal models in larger bounds" Tests/Models/run --long; }
 
 long_layouts() {
     build_checked
