@@ -22,6 +22,9 @@
     :: else \
     fi
 
+// Ends a line of a trace with the name of an `mtype`.
+#define printName(value) printm(value); printf("\n")
+
 #define when(condition, action) if :: condition -> action :: else fi
 
 // Sets are numbers with one bit for each member.

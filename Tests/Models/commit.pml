@@ -430,7 +430,7 @@ end:
     do
     :: d_step {
         tablet[self].step != 0 ->
-        printf("tablet %d applies %e\n", self, tablet[self].step);
+        printf("tablet %d applies ", self); printName(tablet[self].step);
         runStep(self)
     }
     :: d_step {
@@ -456,7 +456,7 @@ end:
     :: d_step {
         has(unanswered, self) && tablet[self].session.kind != 0 &&
             (covers(tablet[self].keys, tablet[self].range[asked]) || isPlanted(voteNotWithheld)) ->
-        printf("the client takes %e from tablet %d\n", tablet[self].session.kind, self);
+        printf("tablet %d answers the client: ", self); printName(tablet[self].session.kind);
         takeOutcome(self)
     }
     :: d_step {

@@ -151,8 +151,7 @@ inline takePage(id) {
 
 // `StateMachine.apply` in the receiver.
 inline applyInReceiver() {
-    printf("the receiver applies %e %e of plan %d\n", receiver.step, proposedPage.stage,
-        receiver.stepPlan);
+    printf("plan %d: the receiver applies ", receiver.stepPlan); printName(receiver.step);
     if
     :: receiver.step == open && canOpen(receiver.stepPlan) ->
         when(!isPlanted(mergeKeepsForeignKeys), copiedValue = ABSENT);
@@ -190,8 +189,8 @@ inline answerWant(id) {
         :: needsFreeze(want[id].stage) && isFrozen && hasOpenTransaction &&
             !isPlanted(mergeWhileOpen)
         :: else ->
-            printf("the source sends %e of plan %d through version %d\n", want[id].stage, id,
-                version);
+            printf("plan %d: the source has version %d, and sends ", id, version);
+            printName(want[id].stage);
             set(sentPage[id], want[id].stage, want[id].after, version)
         fi
     :: else
@@ -209,7 +208,7 @@ inline hearThaw(id) {
 
 // `StateMachine.apply` in the source.
 inline applyInSource() {
-    printf("the source applies %e of plan %d\n", source.step, source.stepPlan);
+    printf("plan %d: the source applies ", source.stepPlan); printName(source.step);
     if
     :: source.step == freeze && canBegin(source, source.stepPlan) ->
         source.plan = source.stepPlan; source.lastNumber = source.stepPlan
