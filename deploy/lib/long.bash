@@ -5,7 +5,7 @@
 # shellcheck disable=SC2034 # deploy/test reads it.
 readonly long_parts=(thread address fuzz s3 vault kubernetes patroni clients traits packages
     platforms benchmarks cost hosts network drills verdicts responsiveness aging growth large soak
-    models layouts sweep)
+    models mutants layouts sweep)
 
 # Runs the command $@ with the release program as its last argument.
 with_release() {
@@ -93,6 +93,8 @@ long_layouts() {
     TENON_ALL_LAYOUTS=1 step "lose each site of each layout" \
         run_tests "${checked:?}" --filter LayoutSurvivalTests
 }
+
+long_mutants() { step "look for mutants that no test notices" Tests/Mutants/run; }
 
 long_sweep() {
     build_checked
