@@ -72,6 +72,7 @@ class Service(unittest.TestCase):
         self.assertIn("--memory-bytes", self.host("man tenon-serve"))
         self.host("source /usr/share/bash-completion/completions/tenon; complete -p tenon")
         self.host("cd /usr/share/tenon && ls alerts.yml gateway-alerts.yml grafana.json")
+        self.host("cd /usr/share/tenon && ls cluster.json ansible/site.yml")
         self.follow_guide()
         eventually(lambda: self.host("tenon put alice 100"))
 

@@ -1,0 +1,18 @@
+---
+# Runs `tenon deploy apply`. tenon_successors names the nodes for --replace.
+# With tenon_may_fail, the caller judges a failure.
+
+- name: Run tenon deploy apply
+  ansible.builtin.command:
+    argv: >-
+      {{ [tenon_program, 'deploy', 'apply', tenon_dir, '--json']
+         + ['--certs=' ~ tenon_environment.TENON_CERTS]
+         + tenon_removals | map('regex_replace', '^', '--remove=') | list
+         + tenon_successors | map('regex_replace', '^', '--replace=') | list
+         + ['--for-restore'] * (tenon_for_restore | bool) }}
+  register: tenon_apply
+  changed_when: "'$ tenon ' in tenon_apply.stderr"
+  failed_when: tenon_apply.rc != 0 and not tenon_may_fail
+  delegate_to: localhost
+  become: false
+  run_once: true

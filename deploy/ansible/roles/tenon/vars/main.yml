@@ -1,0 +1,30 @@
+---
+# Ansible computes each value again whenever a task uses it.
+
+tenon_helper: /usr/local/lib/tenon-host.py
+tenon_upload: /var/cache/tenon-upload.deb
+tenon_retries: "{{ tenon_wait | int // 2 + 1 }}"
+tenon_environment:
+  TENON_CERTS: "{{ tenon_certs | expanduser | realpath }}"
+  TENON_ENDPOINTS: >-
+    {{ lookup('ansible.builtin.file', tenon_dir ~ '/env')
+       | regex_search("TENON_ENDPOINTS='([^']*)'", '\1') | first }}
+# The cluster gets its ID at the first `tenon deploy apply`.
+tenon_is_founding: "{{ (tenon_dir ~ '/cluster-id') is not exists }}"
+tenon_removals: "{{ [tenon_remove] | flatten | join(',') | split(',') | select | list }}"
+tenon_replacements: "{{ [tenon_replace] | flatten | join(',') | split(',') | select | list }}"
+
+tenon_nodes_by_host: "{{ groups['tenon'] | map('extract', hostvars, 'tenon_nodes') | select | list }}"
+# With fewer than three hosts, the keyspaces are always at risk.
+tenon_is_small: "{{ tenon_nodes_by_host | length < 3 }}"
+
+# The nodes of this play, as the hosts have last reported them. See `Node.report` in host.py.
+tenon_reports: >-
+  {{ ansible_play_hosts | map('extract', hostvars, ['tenon_host', 'nodes']) | flatten }}
+tenon_answers: "{{ ansible_play_hosts | map('extract', hostvars, 'tenon_host') | list }}"
+
+# The folder has a file for each node that the role has drained, until the node is ready again.
+tenon_marks: "{{ tenon_dir }}/drained"
+
+# The answer of the last `tenon deploy apply`; empty if one of its commands has failed.
+tenon_plan: "{{ (tenon_apply.stdout or '{}') | from_json }}"

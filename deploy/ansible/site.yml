@@ -1,0 +1,17 @@
+---
+# Makes the hosts and the cluster match the folder of `tenon deploy render`:
+#
+#     ansible-playbook -i tenon-deploy/inventory.json site.yml -e tenon_package=tenon.deb
+#
+# roles/tenon/defaults/main.yml lists the variables. After an interruption, repeat the command.
+- name: Deploy Tenon
+  hosts: tenon
+  become: true
+  gather_facts: false
+  # A host that fails, or does not answer, stops all hosts. --limit leaves a host out.
+  any_errors_fatal: true
+  vars:
+    # Without pipelining, the secrets of a task would pass through a temporary file.
+    ansible_pipelining: true
+  roles:
+    - tenon
