@@ -79,6 +79,9 @@ class Writer:
         self.await_writes(2)
         self._stop.set()
         self._thread.join()
+        return self.count_lost()
+
+    def count_lost(self) -> int:
         reader, lost = Client(self._hosts), 0
         for first in range(0, len(self.writes), 200):
             page = self.writes[first : first + 200]

@@ -5,7 +5,7 @@
 # shellcheck disable=SC2034 # deploy/test reads it.
 readonly long_parts=(thread address fuzz s3 vault kubernetes patroni clients traits packages
     platforms benchmarks cost hosts network drills verdicts responsiveness aging growth large soak
-    models mutants layouts sweep)
+    systemd models mutants layouts sweep)
 
 # Runs the command $@ with the release program as its last argument.
 with_release() {
@@ -45,6 +45,8 @@ long_packages() {
     step "build programs from a git URL" Tests/Package/client
     step "install the wheel and the jar" Tests/Clients/run packages
 }
+
+long_systemd() { step "deploy with Ansible on real systemd" Tests/Deploy/run; }
 
 long_platforms() { step "check other platforms" with_release Tests/Platforms/run; }
 long_benchmarks() { step "build the benchmarks" tuned_swift build --package-path Benchmarks; }
