@@ -71,6 +71,9 @@ package struct Convergence {
         for keyspace in deployment.keyspaces { plan(keyspace) }
         for client in Principal.all(of: deployment) { planRights(of: client) }
         planRemovals()
+        guard !consent.removals.isEmpty else { return }
+        try deployment.kubernetes?.requireBalance(
+            of: deployment.nodes.compactMap { cluster.directory.node(named: $0.name) })
     }
 
     private func isNamed(_ node: String, in names: [String]) -> Bool {

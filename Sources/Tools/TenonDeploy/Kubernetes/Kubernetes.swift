@@ -1,4 +1,7 @@
+import TenonCore
+import TenonSecurity
 import TenonText
+import TenonWire
 
 /// The section "kubernetes" of a topology file, and the names that follow from it.
 ///
@@ -66,6 +69,18 @@ struct Kubernetes: Sendable {
 
     /// The names under which clients of etcd reach any gateway.
     var gatewayAddresses: [String] { [Self.gateway, address(of: Self.gateway)] }
+
+    /// Throws unless the zones of the `remaining` members differ by at most one node. Otherwise,
+    /// the scheduler would refuse the next pod of the fullest zone, whose volume is in that zone.
+    func requireBalance(of remaining: [Directory.Node]) throws(SecurityError) {
+        let zones = remaining.map { try? Locality(parsing: $0.locality).name(at: "dc") }
+        let counts = places.map { place in zones.count { $0 == place.zone } }
+        guard let most = counts.max(), counts.contains(where: { $0 + 1 < most }) else { return }
+        let list = zip(places, counts).map { "\($1) in \($0.zone)" }.joined(separator: ", ")
+        throw SecurityError(
+            "the remaining nodes would stand as \(list), and a restarted pod could not be "
+                + "scheduled: choose another number of \"nodes\"")
+    }
 
     private func host(_ pod: String, _ ordinal: Int, in service: String) -> Deployment.Host {
         let place = places[ordinal % places.count]

@@ -11,7 +11,7 @@ struct NodePods {
     static let keyFile: String = "master.key"
     /// The template lists secrets in blocks of this many pods. A further block restarts the pods.
     private static let podsOfBlock: Int = 16
-    /// The ConfigMap that exists once the cluster has answered. No later `kubectl apply` deletes it.
+    /// The ConfigMap that exists once the cluster has answered. No `kubectl apply` deletes it.
     private static let founded: String = "tenon-founded"
     private static let folder: String = "/etc/tenon"
 
