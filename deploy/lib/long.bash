@@ -5,7 +5,7 @@
 # shellcheck disable=SC2034 # deploy/test reads it.
 readonly long_parts=(thread address fuzz s3 vault kubernetes patroni clients traits packages
     platforms benchmarks cost hosts network drills verdicts responsiveness aging growth large soak
-    systemd models mutants layouts sweep)
+    systemd kubelet models mutants layouts sweep)
 
 # Runs the command $@ with the release program as its last argument.
 with_release() {
@@ -47,6 +47,11 @@ long_packages() {
 }
 
 long_systemd() { step "deploy with Ansible on real systemd" Tests/Deploy/run; }
+
+long_kubelet() {
+    step "deploy on real kubelets" Tests/Deploy/kubelet
+    step "start the released manifests" Tests/Deploy/kubelet released
+}
 
 long_platforms() { step "check other platforms" with_release Tests/Platforms/run; }
 long_benchmarks() { step "build the benchmarks" tuned_swift build --package-path Benchmarks; }
