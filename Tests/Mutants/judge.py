@@ -7,7 +7,6 @@ import contextlib
 import json
 import os
 import re
-import resource
 import signal
 import subprocess
 import sys
@@ -43,11 +42,7 @@ def all_checks() -> dict[str, list[str]]:
 
 def run(command: list[str], seconds: int, **variables: str) -> tuple[bool, float]:
     """Returns whether the check passes within its processor time, and the time that it took."""
-
-    def limit() -> None:
-        resource.setrlimit(resource.RLIMIT_CPU, (seconds, seconds))
-        resource.setrlimit(resource.RLIMIT_DATA, (MEMORY_BYTES, MEMORY_BYTES))
-        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    limits = ["prlimit", f"--cpu={seconds}", f"--data={MEMORY_BYTES}", "--core=0", "--"]
 
     def end() -> None:
         with contextlib.suppress(ProcessLookupError):
@@ -55,8 +50,8 @@ def run(command: list[str], seconds: int, **variables: str) -> tuple[bool, float
 
     with tempfile.TemporaryDirectory(dir=WORK) as folder:
         process = subprocess.Popen(
-            command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, process_group=0,
-            env=os.environ | variables | {"TMPDIR": folder, "SWIFT_BACKTRACE": "enable=no"}, preexec_fn=limit,
+            limits + command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, process_group=0,
+            env=os.environ | variables | {"TMPDIR": folder, "SWIFT_BACKTRACE": "enable=no"},
         )
         timer = threading.Timer(HANG_SECONDS + 10 * seconds, end)
         timer.start()
