@@ -69,6 +69,9 @@ final class DeploymentTests {
         (file([host(1), host(2, #", "adress": 1"#)]), #""adress" is unknown in "hosts", place 2"#),
         (file([host(1), host(1)]), #""name" of host h1 stands twice"#),
         (file([host(1).replacing("10.0.0.1", with: "a:7501")]), #""address" of host h1 must be"#),
+        (file([host(1).replacing("0.0.1", with: "0.0.300")]), #""address" of host h1 must be"#),
+        (file([host(1).replacing("10.0.0.1", with: "0.0.0.0")]), #""address" of host h1 must be"#),
+        (file([host(1).replacing("d1", with: "d1.")]), #""dc" of host h1 must be"#),
         (file([host(1).replacing("d1", with: "{{ x }}")]), #""dc" of host h1 must be"#),
         (file([host(1), host(2).replacing(#""a""#, with: #""A""#)]), "is spelt a for h1"),
         (file([host(1), host(2).replacing("0.2", with: "0.1")]), "is also that of h1"),
@@ -141,6 +144,19 @@ final class DeploymentTests {
         #expect(!changes.contains { $0.hasSuffix("/certs") })
     }
 
+    @Test func `a new host can be corrected until its invitation`() async throws {
+        try await found()
+        let old = (1...3).map { Self.host($0) }
+        try await render(Self.file(old + [Self.host(4, #", "nodes": 0"#)]))
+        #expect(try DeploymentHistory(in: folder).host(ofNode: "h4") == "h4")
+        try await render(Self.file(old + [Self.host(4, #", "data": "/srv/typo""#)]))
+        let right = Self.file(old + [Self.host(4, #", "data": "/srv/right""#)])
+        try await render(right)
+        let files = try await folder.certificates(of: read(right).nodes[3])
+        try folder.authority.issueFolder(for: .node(NodeID(4)), in: files.path)
+        #expect(await refusal(of: Self.file(old + [Self.host(4)])).contains("from /srv/right"))
+    }
+
     @Test func `until the cluster answers, the founders follow the file`() async throws {
         try await render()
         let text = Self.file((0...2).map { Self.host($0) })
@@ -153,6 +169,7 @@ final class DeploymentTests {
 
     @Test(arguments: [
         (file().replacing("10.0.0.2", with: "10.0.0.9"), "the address of node h2 would change"),
+        (file([host(7)]), "has no node of the cluster"),
         (file([host(1, #", "data": "/srv/a""#)]), "the data directory of node h1 would change"),
         (file([host(1), host(2, #", "witness": true"#)]), #""witness" of node h2 would change"#),
         (file([host(1)], #""backup": false, "encryption": false"#), "cannot be turned off"),
@@ -212,6 +229,16 @@ final class DeploymentTests {
             $0.replacements = ["h2"]
         }
         #expect(both.commands.map { [$0[2], $0[5]] } == [["h2", "--replace"]])
+    }
+
+    @Test func `a member leaves before a new node takes its address`() async throws {
+        try await found()
+        let text = Self.file().replacing("h1", with: "h9")
+        try await render(text)
+        await #expect(throws: SecurityError.self) { try await self.plan(text) }
+        let plan = try await plan(text) { $0.removals = ["h1"] }
+        #expect(
+            plan.commands.map { $0[1...2].joined(separator: " ") } == ["remove h1", "invite h9"])
     }
 
     @Test func `a lifted rule stays lifted`() async throws {

@@ -63,7 +63,10 @@ package struct Convergence {
         )
         history = try DeploymentHistory(in: folder)
         try checkConsent()
-        for node in deployment.nodes { planMembership(of: node) }
+        for node in deployment.nodes {
+            try planVacancy(for: node)
+            planMembership(of: node)
+        }
         // Policies and removals can depend on the new nodes.
         guard joining.isEmpty else { return }
         planEncryption()
@@ -92,6 +95,23 @@ package struct Convergence {
     }
 
     // MARK: Members
+
+    /// No node can join at the address of a member, so that member must leave first.
+    private mutating func planVacancy(for node: Deployment.Node) throws(SecurityError) {
+        for old in cluster.directory.nodes
+        where old.address == node.endpoint && old.name != node.name {
+            guard old.state == .leaving || isNamed(old.name, in: consent.removals) else {
+                throw SecurityError(
+                    "\(node.name) has the address of the member \(old.name): confirm the removal of "
+                        + "\(old.name), or keep its name and replace its disk")
+            }
+            remove(old)
+        }
+    }
+
+    private mutating func remove(_ member: Directory.Node) {
+        commands.append(["node", "remove", member.name, "--wait=7d"])
+    }
 
     private mutating func planMembership(of node: Deployment.Node) {
         let files = folder.certificates(of: node)
@@ -126,7 +146,7 @@ package struct Convergence {
         for member in cluster.directory.nodes
         where !listed.contains(member.name) && !member.address.isEmpty {
             if member.state == .leaving || isNamed(member.name, in: consent.removals) {
-                commands.append(["node", "remove", member.name, "--wait=7d"])
+                remove(member)
             } else {
                 unlisted.append(member.name)
             }

@@ -57,8 +57,8 @@ package struct DeploymentFolder: Sendable {
         let known = try clusterID.read().text?.filter { !$0.isWhitespace }
         guard known == id else {
             throw SecurityError(
-                "\(path) belongs to cluster \(known ?? "?"), but cluster \(id) answers: after a "
-                    + "`tenon recover`, delete \(clusterID.path), and repeat the command")
+                "\(path) belongs to cluster \(known ?? "?"), but cluster \(id) answers: check "
+                    + "the addresses, and render a new cluster into a new folder")
         }
     }
 }

@@ -4,7 +4,7 @@ import TenonText
 
 /// The facts from earlier versions of the topology file that a running cluster depends on.
 struct DeploymentHistory {
-    /// A node that the file has named. A removed node keeps its record.
+    /// A node that the file has named, or a host without nodes. A removed one keeps its record.
     private struct Record {
         let name: String
         let host: String
@@ -17,10 +17,12 @@ struct DeploymentHistory {
     }
 
     private var records: [Record] = []
+    private let folder: DeploymentFolder
 
     /// Reads the history. Until the cluster has answered, the history is empty, so that the
     /// operator can correct the file freely.
     init(in folder: DeploymentFolder) throws(SecurityError) {
+        self.folder = folder
         guard folder.clusterID.exists else { return }
         let bytes = try folder.history.read().array
         do throws(JSONError) {
@@ -77,18 +79,30 @@ struct DeploymentHistory {
     /// Adds the new nodes. Throws if a known node would lose its data or its place in the cluster.
     mutating func take(_ deployment: Deployment) throws(SecurityError) {
         let isFounding = records.isEmpty
+        guard isFounding || deployment.nodes.contains(where: { record(of: $0.name) != nil }) else {
+            throw SecurityError(
+                "the file has no node of the cluster of \(folder.path): give another --out")
+        }
         for node in deployment.nodes {
             let key = NodeSettings.masterKey(of: node, deployment.masterKey) ?? ""
-            guard let place = records.firstIndex(where: { $0.name == node.name }) else {
-                records.append(
-                    Record(
-                        name: node.name, host: node.host.name, endpoint: node.endpoint,
-                        data: node.data, isWitness: node.isWitness,
-                        isFounder: isFounding && !node.isWitness, masterKey: key))
+            let place = records.firstIndex { $0.name == node.name }
+            // Until its invitation, the operator can correct a new node freely.
+            if let place, records[place].isFounder || folder.certificates(of: node).exists {
+                try Self.requireSame(node, records[place], masterKey: key)
+                records[place].masterKey = key
                 continue
             }
-            try Self.requireSame(node, records[place], masterKey: key)
-            records[place].masterKey = key
+            let record = Record(
+                name: node.name, host: node.host.name, endpoint: node.endpoint, data: node.data,
+                isWitness: node.isWitness, isFounder: isFounding && !node.isWitness, masterKey: key)
+            if let place { records[place] = record } else { records.append(record) }
+        }
+        // The role finds a removed host here, to stop its services.
+        for host in deployment.hosts where record(of: host.name)?.data.isEmpty ?? true {
+            let record = Record(
+                name: host.name, host: host.name, endpoint: host.endpoint(port: deployment.port),
+                data: "", isWitness: false, isFounder: false, masterKey: "")
+            records = records.filter { $0.name != host.name } + [record]
         }
     }
 
@@ -102,7 +116,7 @@ struct DeploymentHistory {
         ] where before != now {
             throw SecurityError(
                 "the \(fact) of node \(node.name) would change from \(before) to \(now): undo "
-                    + "this, or give the host a new name, which adds it as a new member")
+                    + "this, or give the host a new name, and remove the old member")
         }
         let keepsOldKey = node.host.settings.contains(
             JSON.Member("old-master-key", .string(old.masterKey)))

@@ -122,7 +122,8 @@ package struct DeploymentReader {
     {
         let hidden = ["/home/", "/root/", "/tmp/", "/var/tmp/", "/run/", "/dev/", "/etc/", "/usr/"]
         if let folder = hidden.first(where: (path + "/").overlaps) {
-            throw section.problem(name, "overlaps \(folder), which a service cannot use: try /srv")
+            throw section.problem(
+                name, "overlaps \(folder), which a service cannot use: try /srv/tenon")
         }
     }
 

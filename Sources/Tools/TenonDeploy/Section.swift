@@ -10,7 +10,7 @@ struct Section {
         fileprivate var rule: String {
             switch self {
             case .name: "up to 40 letters, digits and -, beginning with a letter or a digit"
-            case .place: "letters, digits, -, _ and ."
+            case .place: "letters and digits, with -, _ and . only between them"
             case .address: "a host name or an IP address, without a port"
             case .endpoint: "HOST:PORT"
             case .path: "an absolute path of letters, digits, -, _ and ."
@@ -29,8 +29,17 @@ struct Section {
             }
             switch self {
             case .name: return isPlain(besides: "-") && text.count <= 40
-            case .place: return isPlain(besides: "-_.")
-            case .address: return isPlain(besides: "-.:") && text.count { $0 == ":" } != 1
+            case .place:
+                return isPlain(besides: "-_.")
+                    && ![text.first, text.last].contains { "-_.".contains($0 ?? ".") }
+            case .address:
+                guard isPlain(besides: "-.:"), !text.allSatisfy("0.:".contains) else {
+                    return false
+                }
+                if text.contains(":") { return text.count { $0 == ":" } > 1 }
+                let numbers = text.split(separator: ".", omittingEmptySubsequences: false)
+                return text.contains(where: \.isLetter)
+                    || numbers.count == 4 && numbers.allSatisfy { UInt8($0) != nil }
             case .endpoint: return isPlain(besides: "-.:[]") && (try? Endpoint(text)) != nil
             case .path:
                 let parts = text.split(separator: "/", omittingEmptySubsequences: false)

@@ -20,6 +20,9 @@ package struct KubectlSteps {
         return [apply, forward, "tenon deploy apply " + quoted(folder.path)]
     }
 
+    /// The advice if the manifests are unchanged. An earlier run may have changed them unseen.
+    package var reminder: String { "unless the last manifests are applied, run `\(apply)`" }
+
     /// Without `--server-side`, kubectl would copy each secret into an annotation.
     private var apply: String {
         "kubectl apply --server-side -f " + quoted(folder.file(Kubernetes.manifests).path)

@@ -71,6 +71,7 @@ struct DeployApply: AsyncParsableCommand {
                 if !dryRun, let kubectl = KubectlSteps(deployment, in: folder) {
                     let members = try await client.describeAtLeader().nodes.map(\.name)
                     steps = try kubectl.follow(plan, members: members)
+                    if steps.isEmpty, !json { print("note: \(kubectl.reminder)") }
                 }
                 try conclude(plan, folder, next: steps)
             }

@@ -232,6 +232,8 @@ class Node:
                 f"{self.data} has data, but {self.certs} has no certificate: restore "
                 f"{self.folder}, or move the data away and give -e tenon_replace={self.name}"
             )
+        if self.data.is_dir() and not (is_unused(self.data) or self.data.owner() == "tenon"):
+            raise Refusal(f"{self.data} has files of another user: give {self.name} its own directory")
         present = json.loads(read(self.folder / "node.json") or "{}").get("cluster")
         wanted = json.loads(self.plan.file(self.source + "node.json")).get("cluster")
         if self.has("node") and (self.folder / "node.json").exists() and present != wanted:
