@@ -21,7 +21,8 @@ MUTANTS = json.loads((WORK / "mutants.json").read_text())
 WAITING = "TenonClientTests.", "TenonMemoryTests."
 # The seconds after which a process that uses no processor counts as hung.
 HANG_SECONDS = 600
-MEMORY_BYTES = 6 << 30
+# The address space of a process. Simulated disks reserve far more than they use.
+MEMORY_BYTES = 16 << 30
 
 
 def all_checks() -> dict[str, list[str]]:
