@@ -78,6 +78,13 @@ package struct ByteWriter: Sendable {
     }
     package mutating func raw(_ value: [UInt8]) { raw(Bytes(value)) }
 
+    /// Appends a 32-bit length and bytes that lie in foreign memory.
+    mutating func lengthPrefixed(_ source: UnsafeRawBufferPointer) {
+        uint32(UInt32(source.count))
+        guard !(unsafe source.isEmpty) else { return }
+        unsafe append(count: source.count) { unsafe $0.copyMemory(from: source) }
+    }
+
     package mutating func zeros(_ count: Int) {
         bytes.append(contentsOf: repeatElement(0, count: count))
     }

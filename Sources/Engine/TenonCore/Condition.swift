@@ -87,6 +87,15 @@ extension Optional where Wrapped == StoredValue {
         self?.encode(to: &writer)
     }
 
+    /// Writes the same as ``encode(to:)`` for a found value that has no array of its own.
+    package static func encode(
+        found bytes: UnsafeRawBufferPointer, version: Timestamp, to writer: inout ByteWriter
+    ) {
+        writer.flag(true)
+        writer.identifier(version)
+        unsafe writer.lengthPrefixed(bytes)
+    }
+
     package static func decode(
         from reader: inout ByteReader
     ) throws(DecodingError) -> StoredValue? {

@@ -37,6 +37,24 @@ extension StateMachine {
         }
     }
 
+    /// Appends `id` and the newest value of `key`, as the answer to a batch has them. Returns false,
+    /// and appends nothing, if the read needs the disk or fails.
+    package func encodeNewest(
+        _ key: Bytes, for id: RequestID, blocks: PinnedBlocks, to writer: inout ByteWriter
+    ) -> Bool {
+        if bounds.contains(key), let entry = store.newestUnflushed(.user(key)) {
+            writer.identifier(id)
+            entry.encode(to: &writer)
+            return true
+        }
+        guard case .ready(.success(let found)) = get(key, at: nil, blocks: blocks) else {
+            return false
+        }
+        writer.identifier(id)
+        found.value.encode(to: &writer)
+        return true
+    }
+
     /// Returns the values of several keys at one version: as many as fit into `answerBytesMax`, but
     /// at least one. If blocks are missing, returns the blocks of several keys together, up to the
     /// same bound.

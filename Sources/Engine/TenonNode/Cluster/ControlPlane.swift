@@ -10,6 +10,12 @@ final class ControlPlane: NodeComponent {
     /// Works while this node leads tablet 1.
     var controller = DirectoryController()
 
+    /// Whether the controller needs no further round. Each turn asks, so `inout` saves a copy of
+    /// the controller.
+    var isCalm: Bool {
+        { (controller: inout DirectoryController) in controller.isCalm }(&controller)
+    }
+
     /// Whether this node leads the directory. If so, tells the controller the current term.
     func prepare() -> Bool {
         guard let directory = owner.directory.led else { return false }

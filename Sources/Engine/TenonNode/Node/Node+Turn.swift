@@ -104,7 +104,7 @@ extension Node {
         let (isFormed, hasSnapshots) = (isFormed, !snapshots.isEmpty)
         let isIdle =
             peers.isIdle && !hasSnapshots && !gate.admission.hasWaiting
-            && (cluster.leader != id || control.controller.isCalm)
+            && (cluster.leader != id || control.isCalm)
         var next = loop.schedule.nextDeadline(isFormed: isFormed, isIdle: isIdle)
         if isFormed {
             if let due = tablets.nextDeadline { next = min(next, due) }

@@ -53,10 +53,8 @@ extension Tablet {
             let misses = place - (kept?.count ?? place)
             if !isSlow, misses < Tablet.batchMissesMax, writer.count < Tablet.batchAnswerBytesMax,
                 !hasLocks || machine.lowestVote(writing: [key]) == nil,
-                case .ready(.success(let found)) = machine.get(key, at: nil, blocks: blocks)
+                machine.encodeNewest(key, for: member.id, blocks: blocks, to: &writer)
             {
-                writer.identifier(member.id)
-                found.value.encode(to: &writer)
                 kept?.append(member)
                 continue
             }

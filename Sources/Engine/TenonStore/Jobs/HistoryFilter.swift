@@ -37,6 +37,7 @@ struct HistoryFilter {
     var bytesProbed: Int { others.map { $0.bytesDecoded + $1.bytesDecoded } ?? 0 }
 
     /// Whether the entry has another key than the previous entry.
+    @inline(__always)  // A call would copy the whole filter for each entry.
     func isNewKey(_ key: [UInt8]) -> Bool { lastVersion == nil || compareKeys(key, self.key) != 0 }
 
     /// Returns whether the merge keeps an entry. The caller passes all entries in order. Of several

@@ -39,6 +39,14 @@ package struct UnflushedEntry {
     /// A copy of the value.
     var bytes: Bytes { unsafe memtable.withValue(at: entry) { Bytes(unsafe [UInt8]($0)) } }
 
+    /// Appends the entry as an optional ``StoredValue``, without a copy in between.
+    package func encode(to writer: inout ByteWriter) {
+        guard !isDeleted else { return StoredValue?.none.encode(to: &writer) }
+        unsafe memtable.withValue(at: entry) {
+            unsafe StoredValue?.encode(found: $0, version: version, to: &writer)
+        }
+    }
+
     /// The value as a number; nil if the value is no decimal text.
     package var number: Int64? {
         unsafe memtable.withValue(at: entry) { unsafe Addition.decimal($0) }
