@@ -74,9 +74,11 @@ extension Dispatch {
     }
 
     /// Ends a call whose target is unknown. If the keyspace may be hidden, a node denies the call
-    /// instead, so that the audit log has the attempt.
+    /// instead, so that the audit log has the attempt. A write that may have run ends here, because
+    /// the denial would report it as not applied.
     private mutating func fail(_ slot: Int, asUnknown error: CallError, at now: Instant) {
         guard case .key(let name, _) = pending[slot].call.route, pending[slot].session == nil,
+            pending[slot].attempts.outcome == .notApplied,
             let request = HiddenKeyspace.request(for: name, missingIn: routes.directory)
         else { return complete(slot, .failure(error)) }
         var call = Call(
