@@ -124,4 +124,20 @@ import Testing
         let wrong = try wrongSequels(after: first)
         #expect(wrong == [])
     }
+
+    #if PLANTED_FAULTS
+        @Test func `the sequels find their planted faults`() async {
+            await #expect(processExitsWith: .success) {
+                for (fault, first) in [
+                    (PlantedFault.silentWriteCountsAsUnsent, First.silence),
+                    (.rerouteForgetsAttempts, .reset),
+                ] {
+                    unsafe plantedFault = fault
+                    let wrong = try NotAppliedTests().wrongSequels(after: first)
+                    precondition(
+                        wrong.contains(.split) && wrong.contains(.merge), "\(fault): \(wrong)")
+                }
+            }
+        }
+    #endif
 }

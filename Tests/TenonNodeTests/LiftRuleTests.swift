@@ -130,6 +130,93 @@ struct LiftRuleTests {
         try check(leader?.raft.membership.acknowledgement.rule == .city, "the rule stays")
     }
 
+    @Test(arguments: [true, false])
+    func `a late target changes no rule`(isLifted: Bool) throws {
+        let old = try #require(leader).membership
+        if isLifted {
+            try alter(.lift)
+            try awaitRule()
+        }
+        let (late, rule): (Acknowledgement, AcknowledgementRule) =
+            isLifted ? (old.acknowledgement, .majority) : (.majority, .city)
+        let node = try #require(cluster.leader().flatMap { cluster.host($0).node })
+        node.members.setTarget(
+            MemberTarget(voters: old.incoming, learners: [], acknowledgement: late), of: tablet)
+        let isChanged = cluster.run(within: .seconds(1)) {
+            leader?.raft.membership.acknowledgement.rule != rule
+        }
+        try check(!isChanged, "the rule stays")
+    }
+
+    // MARK: Splits, merges and transactions
+
+    private var halves: [Tablet] {
+        cluster.hosts.compactMap { $0.node?.tablets.peek(TabletID(3)) }
+    }
+
+    private func orderSplit() throws {
+        try wait("the split is ordered") { cluster.direct(.splitTablet(tablet, at: "m")) == nil }
+    }
+
+    private func awaitSplit() throws {
+        try wait("the split ends") {
+            halves.count == 5 && cluster.hosts.allSatisfy { $0.node?.probeSplits.isEmpty ?? true }
+        }
+    }
+
+    @Test func `the new tablet of a split has the rule from its first entry`() throws {
+        try orderSplit()
+        try check(cluster.run(within: .seconds(5)) { !halves.isEmpty }, "the split begins")
+        let inherited = leader?.raft.membership.acknowledgement
+        try check(inherited?.rule == .city, "the rule stays")
+        try check(
+            halves[0].raft.oldestMembership.acknowledgement == inherited, "the rule passes on")
+    }
+
+    @Test func `a lift and its end reach the new tablet of a split under way`() throws {
+        try orderSplit()
+        try check(cluster.run(within: .seconds(5)) { !halves.isEmpty }, "the split begins")
+        try alter(.lift)
+        try awaitSplit()
+        try awaitRule()
+        loseRemoteSite()
+        try check(cluster.put("a", "1") != nil && cluster.put("z", "1") != nil, "writes continue")
+        for node in [4, 5] { cluster.start(node) }
+        try alter(city)
+        try awaitRule()
+        loseRemoteSite()
+        for key: Bytes in ["a", "z"] {
+            try check(cluster.put(key, "2", within: .seconds(1)) == nil, "one city does not commit")
+        }
+    }
+
+    @Test(arguments: [DirectoryOrder.splitTablet(TabletID(2), at: "c"), .mergeTablet(TabletID(3))])
+    func `one city neither writes, nor votes, nor moves a border`(order: DirectoryOrder) throws {
+        try orderSplit()
+        try awaitSplit()
+        let tablets = Array(try #require(cluster.directory).tablets(of: .default))
+        let put = Operation.put(key: "a", value: "1", condition: .none)
+        let part = Transaction(conditions: [], then: [put])
+        let prepare = Prepare(
+            age: Timestamp(1),
+            participants: tablets.map { Participant(tablet: $0.id, generation: $0.generation) },
+            part: part, places: [0])
+        // The planner spreads the leaders first. A later leader could not even commit its no-op.
+        cluster.run(for: .seconds(10))
+        for node in [4, 5] { cluster.isolate(node) }
+        try check(cluster.direct(order) == nil, "the change is ordered")
+        for write in [
+            put, .deleteRange(from: "a", to: "b"), .transaction(part), .step(.prepare(prepare)),
+        ] {
+            let result = cluster.write(write, tablet: tablet, within: .milliseconds(500))
+            if case .answer = result { throw BrokenPromise(promise: "one city does not commit") }
+        }
+        try check(cluster.text(of: "a") == nil, "no read sees an open write")
+        try check(leader?.generation == tablets[0].generation, "the borders stay")
+    }
+
+    // MARK: Recovery
+
     @Test func `a plan states no loss only if it has seen the whole remote site`() throws {
         cluster.crash(5)
         try check(cluster.put("a", "1") != nil, "one remote voter suffices")
@@ -151,6 +238,18 @@ struct LiftRuleTests {
                 BrokenPromise.find(fault, breaking: "the rule stays") {
                     try Self().`an old copy of the directory does not lift a restored rule`()
                 }
+            }
+            for isLifted in [true, false] {
+                BrokenPromise.find(.lateTargetChangesRule, breaking: "the rule stays") {
+                    try Self().`a late target changes no rule`(isLifted: isLifted)
+                }
+            }
+            BrokenPromise.find(.splitDropsRule, breaking: "the rule passes on") {
+                try Self().`the new tablet of a split has the rule from its first entry`()
+            }
+            BrokenPromise.find(.acknowledgedWithinSite, breaking: "one city does not commit") {
+                try Self().`one city neither writes, nor votes, nor moves a border`(
+                    order: .mergeTablet(TabletID(3)))
             }
             BrokenPromise.find(.unseenVoterIgnored, breaking: "the plan claims only what it knows")
             {

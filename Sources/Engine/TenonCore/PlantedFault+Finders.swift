@@ -58,7 +58,7 @@
             case .scanRestartsTablet, .oldReadersIgnored: true
             case .timeNeedsMostClocks, .timeWaitsForClocks, .oneNodeMovesTime: true
             case .copyRemovedEarly, .foundersNotSaved, .missingVoterNotTold: true
-            case .liftEndsEarly, .liftRepeated, .unseenVoterIgnored: true
+            case .liftEndsEarly, .liftRepeated, .lateTargetChangesRule, .unseenVoterIgnored: true
             case .watchWaitsBeyondRetention: true
             case .freeSpaceTrusted: true
             case .objectionConcealed: true

@@ -514,6 +514,35 @@ package enum PlantedFault: Sendable {
     case keyRunsOtherWrite
     /// A node refuses a peer for another node's memory, and does not tell the peer (Rule I2).
     case objectionConcealed
+
+    // Places where two mechanisms meet
+
+    /// When a leader's own write ends, a plain majority commits the entry (Rule C6).
+    case ownWriteIgnoresSites
+    /// In a joint configuration, only the old voters need two sites (Rule C6).
+    case jointIgnoresNewSites
+    /// The new tablet of a split begins with a plain majority (Rule C6).
+    case splitDropsRule
+    /// A lift leaves out the old voters of a joint configuration (Rule C13).
+    case liftEndsJoint
+    /// A lift returns to the voters of the last committed configuration (Rule C13).
+    case liftTakesCommittedVoters
+    /// A leader follows a target from before a lift, or from before its end (Rule C13).
+    case lateTargetChangesRule
+    /// A batch passes the gate of a keyspace that does not serve (Rule Q8).
+    case batchSkipsGate
+    /// Only the first put of a batch is checked for its form and its key (Rule Q8).
+    case batchChecksFirstPut
+    /// Only the first get of a batch waits for a lock (Rule Q8).
+    case batchChecksFirstLock
+    /// A client counts a write on a silent connection as not sent (Rule S3).
+    case silentWriteCountsAsUnsent
+    /// A client forgets its lost attempts when a write's tablet has changed (Rule S3).
+    case rerouteForgetsAttempts
+    /// A node saves only the first boot that it sees of a peer (Rule I2).
+    case newBootNotSaved
+    /// A node that restarts forgets the other nodes' memories that have exposed a peer (Rule I2).
+    case objectionNotRestored
 }
 
 #if PLANTED_FAULTS

@@ -79,7 +79,7 @@ extension DirectoryState {
                 replica: ReplicaID(UInt64(number) + 1), node: tablet.voters[place].node,
                 isWitness: tablet.voters[place].isWitness)
         }
-        let known = tablet.acknowledgement
+        let known = isPlanted(.splitDropsRule) ? .majority : tablet.acknowledgement
         let acknowledgement =
             known.rule == .majority
             ? known : Acknowledgement(known.rule, sites: places.map { known.sites[$0] })

@@ -34,9 +34,14 @@ extension Membership {
     /// The rule asks for two sites, whether or not the leader is in either site. So the entry
     /// survives the loss of any single site, even if the leader's own disk is behind.
     /// - Complexity: O(voters · log voters).
-    func commitValue<Value: Comparable>(_ value: (ReplicaID) -> Value) -> Value? {
+    func commitValue<Value: Comparable>(
+        ignoringSites: Bool = false, _ value: (ReplicaID) -> Value
+    ) -> Value? {
         let quorum = quorumValue(value)
         if isPlanted(.acknowledgedWithinSite) { return quorum }
+        if isPlanted(.ownWriteIgnoresSites), ignoringSites { return quorum }
+        let acknowledgement =
+            isPlanted(.jointIgnoresNewSites) && isJoint ? .majority : acknowledgement
         if acknowledgement.rule == .majority, outgoingAcknowledgement.rule == .majority {
             return quorum
         }

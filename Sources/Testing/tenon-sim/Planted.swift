@@ -235,6 +235,12 @@
                 "sessions"
             case .configurationActiveOnApply, .removalUnproved: "members"
             case .acknowledgedWithinSite: "elsewhere"
+            case .ownWriteIgnoresSites, .jointIgnoresNewSites, .splitDropsRule, .liftEndsJoint,
+                .liftTakesCommittedVoters:
+                "lifts"
+            case .batchSkipsGate, .batchChecksFirstPut, .batchChecksFirstLock: "batches"
+            case .silentWriteCountsAsUnsent, .rerouteForgetsAttempts: "doubts"
+            case .newBootNotSaved, .objectionNotRestored: "hearsay"
             case .witnessDropsEarly, .witnessServes: "witness"
             case .replicaAddedUnderOldID: "moves"
             case .judgeIgnoresSurvival, .judgeIgnoresSpace, .stuckMoveStays: "placement"
@@ -293,6 +299,14 @@
             case .watchPassesOpen, .watchPassesSnapshot: [.watchesComplete]
             case .expiryIgnoresVersion, .expiryIgnoresLocks: [.valuesStay]
             case .dueValuePasses: [.valuesEnd]
+            case .ownWriteIgnoresSites, .jointIgnoresNewSites: [.durableElsewhere]
+            case .splitDropsRule: [.ruleInherited]
+            case .liftEndsJoint, .liftTakesCommittedVoters: [.safeVoterSteps]
+            case .batchSkipsGate: [.gatesHold]
+            case .batchChecksFirstPut: [.noFalseDamage]
+            case .batchChecksFirstLock: [.readsFinal, .rangesGoAtOnce, .noCycles]
+            case .silentWriteCountsAsUnsent, .rerouteForgetsAttempts: [.notAppliedProved]
+            case .newBootNotSaved, .objectionNotRestored: [.peersRemembered]
             default: engineChecks
             }
         }

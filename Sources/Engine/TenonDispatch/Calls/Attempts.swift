@@ -100,6 +100,7 @@ struct Attempts {
             let asked = TimeSpan.milliseconds(Int(min(refusal.retryAfterMilliseconds, 10_000)))
             return .pause(policy.jittered(max(asked, policy.shortest), &random))
         case .staleDescriptor, .wrongEpoch:
+            if isPlanted(.rerouteForgetsAttempts) { mayHaveBeenApplied = false }
             return .reroute(nextPause(policy, &random))
         case .deadlinePassed: return .fail(error(.unavailable))
         case .invalid: return .fail(error(.invalid))

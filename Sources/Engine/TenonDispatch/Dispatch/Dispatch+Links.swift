@@ -111,8 +111,9 @@ extension Dispatch {
                 if links[other].isAnswering { route(slot, at: now) }
                 continue
             }
+            let isOverlooked = isPlanted(.silentWriteCountsAsUnsent) && links[link].isSuspected
             let delay =
-                pending[slot].isSent
+                pending[slot].isSent && !isOverlooked
                 ? pending[slot].attempts.lost(complaint, pausing: settings.pauses, &random)
                 : pending[slot].attempts.unsent(complaint, pausing: settings.pauses, &random)
             pending[slot].call.firstLink = nil

@@ -94,7 +94,7 @@ final class MemberChanges: NodeComponent {
 
     /// Whether a late target would undo a lift, or drop a rule that the keyspace has (Rule C13).
     private func isOutdated(_ target: MemberTarget, of tablet: Tablet) -> Bool {
-        guard logicInForce >= .combining,
+        guard logicInForce >= .combining, !isPlanted(.lateTargetChangesRule),
             let keyspace = cluster.directory.keyspace(tablet.keyspace)
         else { return false }
         guard target.acknowledgement == .majority else { return keyspace.lift != nil }

@@ -60,6 +60,12 @@ extension Node {
             tablets: leading.tablets)
     }
 
+    /// Whether all records that this node has given to its log are durable.
+    package var probeIsLogDrained: Bool { loop.log.isDrained }
+
+    /// Returns the memory of a peer, or the objection, that belongs under `key` in the log.
+    package func probeMemory(underKey key: UInt64) -> PeerMemory? { peers.memory(underKey: key) }
+
     /// The number of open tablets. A tablet that was damaged at the node's start is not open.
     package var probeCount: Int { tablets.count }
 

@@ -30,7 +30,7 @@ struct WholeBatch: Arrival {
 
     /// Only scans rely on borders.
     func checkKeyspace(of tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
-        try Stop.ifRefused(tablet.keyspaceGate.refusal)
+        try Stop.ifRefused(isPlanted(.batchSkipsGate) ? nil : tablet.keyspaceGate.refusal)
     }
 
     /// A batch takes its place after all checks, because it could not give the place back.
@@ -46,6 +46,7 @@ struct WholeBatch: Arrival {
             guard let checked = try? StateMachine.validate(command, bounds: bounds),
                 checked.keysRead.isEmpty, case .none = checked.logicVersion
             else { throw .divided }
+            if isPlanted(.batchChecksFirstPut) { return }
         }
     }
 

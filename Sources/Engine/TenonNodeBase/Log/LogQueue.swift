@@ -70,6 +70,9 @@ package struct LogQueue: ~Copyable {
     /// The time since which the log thread has been writing; nil while the thread is idle.
     package var busySince: Instant? { writing == nil ? nil : writingSince }
 
+    /// Whether all appended records are durable.
+    package var isDrained: Bool { writing == nil && waiting.isEmpty }
+
     /// Bytes of entries that wait or are being written.
     package var entryBytes: Int { waiting.entryBytes + (writing?.entryBytes ?? 0) }
 

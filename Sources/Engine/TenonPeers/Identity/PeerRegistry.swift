@@ -43,7 +43,7 @@ package struct PeerRegistry: Sendable {
     private var refuted: Set<NodeID> = []
 
     /// The metadata key of a memory is the node's number. An objection has this bit in addition.
-    static let objectionBit: UInt64 = 1 << 32
+    package static let objectionBit: UInt64 = 1 << 32
 
     package init(me: NodeID, members: [NodeID], memberListDigest: UInt64) {
         self.me = me
@@ -64,7 +64,13 @@ package struct PeerRegistry: Sendable {
     mutating func restore(_ memory: PeerMemory, underKey key: UInt64) {
         let node = NodeID(UInt32(truncatingIfNeeded: key))
         guard key & Self.objectionBit != 0 else { return restore(memory, of: node) }
-        objections[node] = memory
+        if !isPlanted(.objectionNotRestored) { objections[node] = memory }
+    }
+
+    /// Returns the memory or the objection that belongs under `key` in the log.
+    func memory(underKey key: UInt64) -> PeerMemory? {
+        let node = NodeID(UInt32(truncatingIfNeeded: key))
+        return key & Self.objectionBit == 0 ? memory(of: node) : objections[node]
     }
 
     /// Returns all memories that the folder of `node` must contain.

@@ -1,6 +1,6 @@
 package import TenonCore
 import TenonLog
-import TenonNodeBase
+package import TenonNodeBase
 package import TenonWire
 
 /// The check of a peer's identity, and the end of a node whose folder must not serve again.
@@ -89,7 +89,8 @@ extension Peers {
         updateAddress(of: peer.node) { $0.accepted(hello) }
         // The peer's first messages can arrive before this node's own link to the peer is up.
         listener?.welcomed(peer.node, now: now)
-        guard let memory = registry.remember(peer, now: now) else { return }
+        let isSkipped = isPlanted(.newBootNotSaved) && registry.memory(of: peer.node) != nil
+        guard let memory = registry.remember(peer, now: now), !isSkipped else { return }
         remember(memory, of: peer.node)
     }
 
@@ -101,6 +102,9 @@ extension Peers {
     func saveMemory(of node: NodeID) {
         if let memory = registry.takeUnwritten(of: node) { remember(memory, of: node) }
     }
+
+    /// Returns the memory or the objection that belongs under `key` in the log.
+    package func memory(underKey key: UInt64) -> PeerMemory? { registry.memory(underKey: key) }
 
     /// Whether the process with this nonce speaks for `node`. Otherwise, the caller closes the
     /// connection of this process instead of passing on its frames (Rule I2).

@@ -93,11 +93,12 @@ extension Raft {
     /// All voters stay, so this entry changes no majority, and need not wait for earlier changes.
     package mutating func liftAcknowledgement(as number: Generation, now: Instant) {
         advanceClock(to: now)
+        let kept = isPlanted(.liftTakesCommittedVoters) ? membership(at: commit) : membership
         guard role == .leader, leadership.transfer == nil, !leadership.isMuted,
             membership.number < number || isPlanted(.liftRepeated) && membership.number > number,
             let lifted = try? Membership(
-                incoming: membership.incoming, outgoing: membership.outgoing,
-                learners: membership.learners, number: number)
+                incoming: kept.incoming, outgoing: isPlanted(.liftEndsJoint) ? [] : kept.outgoing,
+                learners: kept.learners, number: number)
         else { return }
         if membership.acknowledgement != .majority { reached(.acknowledgementLifted) }
         _ = appendAsLeader(.configuration, lifted.encoded(), lifted)

@@ -276,10 +276,12 @@ extension Raft {
     /// The leader counts copies only for entries of its own term. Earlier entries commit together
     /// with such an entry (section 3.6.2, figure 3.7). By themselves, earlier entries could still
     /// be replaced, even if a quorum has them.
-    mutating func advanceCommitAsLeader() {
+    ///
+    /// - Parameter ignoringSites: true only for a planted fault.
+    mutating func advanceCommitAsLeader(ignoringSites: Bool = false) {
         let slowest =
             isPlanted(.slowestVoterCounts) ? leadership.progress.map(\.match).min() : nil
-        let commitable = membership.commitValue { voter in
+        let commitable = membership.commitValue(ignoringSites: ignoringSites) { voter in
             if let slowest { return min(slowest, writes.durable) }
             if voter == configuration.replica { return writes.durable }
             guard let position = leadership.position(of: voter) else { return .zero }

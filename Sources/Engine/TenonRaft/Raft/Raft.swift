@@ -293,7 +293,7 @@ extension Raft {
         releaseHeldMessages()
         switch role {
         case .candidate: countOwnVote()
-        case .leader: advanceCommitAsLeader()
+        case .leader: advanceCommitAsLeader(ignoringSites: isPlanted(.ownWriteIgnoresSites))
         case .follower, .preCandidate: break
         }
         checkInvariants()

@@ -52,7 +52,8 @@ extension Tablet {
             let key = body[member.payload]
             let misses = place - (kept?.count ?? place)
             if !isSlow, misses < Tablet.batchMissesMax, writer.count < Tablet.batchAnswerBytesMax,
-                !hasLocks || machine.lowestVote(writing: [key]) == nil,
+                !hasLocks || machine.lowestVote(writing: [key]) == nil
+                    || isPlanted(.batchChecksFirstLock) && place > 0,
                 machine.encodeNewest(key, for: member.id, blocks: blocks, to: &writer)
             {
                 kept?.append(member)

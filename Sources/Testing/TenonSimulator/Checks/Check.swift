@@ -24,6 +24,11 @@ extension Check {
     /// If the configuration demands it, a committed entry is on disks in two cities or datacenters
     /// (Rule C6).
     package static let durableElsewhere = Check("durable elsewhere")
+    /// The new tablet of a split begins with its parent's rule of acknowledgement (Rule C6).
+    package static let ruleInherited = Check("a split keeps the rule")
+    /// Voters change only through a committed joint configuration, also beside a lift (Rules C4,
+    /// C13).
+    package static let safeVoterSteps = Check("voters change in safe steps")
     /// A witness drops an entry only when the entry is on disks in two cities. A witness with a
     /// full log is exempt (Rule C7).
     package static let keptByWitness = Check("a witness keeps what one city only has")
@@ -53,6 +58,9 @@ extension Check {
     package static let noFalseEnd = Check("no false end")
     /// A node with a wiped, copied or outdated data folder takes no part (Rules I1, I2).
     package static let strangerSilent = Check("a stranger's folder is silent")
+    /// A node saves each boot of a peer and each objection, and has them again after a restart
+    /// (Rule I2).
+    package static let peersRemembered = Check("peers are remembered")
     /// A replica that was removed from a node never returns under the same number (Rule I3).
     package static let numberUsedOnce = Check("a replica's number is used once")
     /// No node drops a voter of the newest committed configuration, because the voter's
@@ -86,6 +94,9 @@ extension Check {
     package static let importsKept = Check("imported values are kept")
     /// A write that a client sends right after a node's restart succeeds (Rule S3).
     package static let firstWriteRuns = Check("a first write runs")
+    /// A client reports a write as not applied only if nodes have refused all its attempts (Rule
+    /// S3).
+    package static let notAppliedProved = Check("not applied is proved")
     /// A scan that continues after a pause can still read at its version (Rule S4).
     package static let scanGoesOn = Check("a scan goes on")
     /// A leader proposes only writes to keys of its own tablet, also after a split.

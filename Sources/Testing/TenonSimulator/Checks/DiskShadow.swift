@@ -120,6 +120,7 @@ final class DiskShadow {
     var underWay: [LogRecord] = []
     /// Written records that become durable with the next complete sync.
     var unsynced: [LogRecord] = []
+    var memories = MemoryShadow()
     /// Whether this data folder was wiped, or is an older copy of the node's folder.
     var isStranger = false
 
@@ -153,6 +154,7 @@ final class DiskShadow {
 
     func apply(_ records: [LogRecord]) {
         for record in records {
+            memories.apply(record)
             guard let place = place(of: record) else { continue }
             replicas[place].apply(record)
             if case .remove(_, let removed) = record {

@@ -77,6 +77,16 @@ extension StepChecker {
         }
     }
 
+    /// Checks that a node's memories of its peers are on its disk.
+    func checkMemories(_ node: Node, _ host: SimulatedHost) {
+        let shadow = shadow(of: host.disk)
+        guard shadow.unsynced.isEmpty,
+            let difference = shadow.memories.difference(
+                from: node, about: cluster.hosts, now: cluster.now)
+        else { return }
+        fail(.peersRemembered, "\(host.name): \(difference)")
+    }
+
     // MARK: Recovery
 
     package func opened(_ host: SimulatedHost, _ recovery: LogRecovery) {
@@ -88,6 +98,14 @@ extension StepChecker {
             compare(shadow, found, host, place)
         }
         checkDurable(recovery, host)
+        let memories = MemoryShadow(recovery)
+        if !damaged.contains(host.id),
+            let loss = shadow.memories.loss(
+                in: memories, doubtful: shadow.unsynced + shadow.underWay)
+        {
+            fail(.peersRemembered, "\(host.name): \(loss)")
+        }
+        shadow.memories = memories
         shadow.underWay = []
         shadow.unsynced = []
         for place in shadow.replicas.indices {

@@ -20,6 +20,7 @@ extension StepChecker {
         if lastProbes[rank][tablet]?.replica != probe.replica {
             checkNumber(probe, host, tablet)
             checkSplitReplica(probe, host, tablet)
+            checkInheritedRule(probe, host, tablet)
         }
         lastProbes[rank][tablet] = probe
         noteForcedDrop(probe, before: before, host, tablet)
@@ -35,7 +36,11 @@ extension StepChecker {
         if probe.role == .leader, before.role != .leader || before.term != probe.term {
             checkNewLeader(probe, node, place, host, tablet)
         }
-        if probe.commit > before.commit { checkCommit(probe, node, place, host, tablet) }
+        checkVoterStep(
+            probe, before: before, committed: node.probeCommittedMembership(place), host, tablet)
+        if probe.commit > before.commit {
+            checkCommit(probe, after: before.membership, node, place, host, tablet)
+        }
         if probe.applied > before.applied {
             checkVersion(probe, host, tablet)
             node.probeDigests(place, after: before.applied) { index, digest in
@@ -206,8 +211,10 @@ extension StepChecker {
                 + "holds a lease of it")
     }
 
+    /// - Parameter earlier: the replica's configuration before this turn.
     private func checkCommit(
-        _ probe: TabletProbe, _ node: Node, _ place: Int, _ host: SimulatedHost, _ tablet: Int
+        _ probe: TabletProbe, after earlier: Membership, _ node: Node, _ place: Int,
+        _ host: SimulatedHost, _ tablet: Int
     ) {
         let known = truths[tablet].lastCommitted
         let common = min(known, probe.commit)
@@ -232,10 +239,12 @@ extension StepChecker {
             truths[tablet].commitNext(term, in: probe.term, at: cluster.now)
         }
         truths[tablet].note(committed: node.probeCommittedMembership(place))
-        checkNewlyCommitted(probe, host, tablet)
+        checkNewlyCommitted(probe, after: earlier, host, tablet)
     }
 
-    private func checkNewlyCommitted(_ probe: TabletProbe, _ host: SimulatedHost, _ tablet: Int) {
+    private func checkNewlyCommitted(
+        _ probe: TabletProbe, after earlier: Membership, _ host: SimulatedHost, _ tablet: Int
+    ) {
         let term = truths[tablet].committed[Int(probe.commit.rawValue)]
         if probe.role == .leader, term != probe.term {
             fail(
@@ -260,7 +269,9 @@ extension StepChecker {
                 "\(host.name) commits entry \(probe.commit) of term \(term) of tablet "
                     + "\(tablet + 1), which is not on the disks of a quorum of \(membership)")
         }
-        if !isInTwoPlaces(membership, holds), before.map({ isInTwoPlaces($0, holds) }) != true {
+        // The old rule alone counts only in the turn that begins the change.
+        let oldRule = earlier == membership ? nil : before
+        if !isInTwoPlaces(membership, holds), oldRule.map({ isInTwoPlaces($0, holds) }) != true {
             fail(
                 .durableElsewhere,
                 "\(host.name) commits entry \(probe.commit) of term \(term) of tablet "

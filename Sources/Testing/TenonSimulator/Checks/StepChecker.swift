@@ -170,6 +170,11 @@ package final class StepChecker: ClusterObserver {
             "\(host.name) holds \(bytes >> 20) MiB of answers for a client that reads none")
     }
 
+    package func reportedAsNotApplied(_ message: String, openAttempts: Int) {
+        guard openAttempts > 0 else { return }
+        fail(.notAppliedProved, "a write with \(openAttempts) open attempts ends so: \(message)")
+    }
+
     package func ended(_ host: SimulatedHost, isPowerCut: Bool) {
         note(host, 2, isPowerCut ? "loses power" : "ends (\(host.endReason ?? "killed"))")
         let wasRemoved = host.endReason?.contains("was removed from the cluster") ?? false
@@ -245,6 +250,7 @@ package final class StepChecker: ClusterObserver {
         checkRemovals(node, host)
         for place in 0..<node.probeCount { checkTablet(node, place, host) }
         checkQuietSets(node, host)
+        checkMemories(node, host)
         if let problem = directoryCopies.problem(of: node) {
             fail(.directoryCopies, "\(host.name): \(problem)")
         }

@@ -31,6 +31,8 @@ struct TabletTruth {
     /// The newest configuration that any replica reported as committed; nil before the first
     /// report.
     private(set) var membership: Membership?
+    /// Each committed rule of acknowledgement, and the commit index at which it was first reported.
+    private var rules: [(since: LogIndex, rule: AcknowledgementRule)] = []
     private var leaders: [Term: ReplicaID] = [:]
     private var votes: [Ballot: ReplicaID] = [:]
 
@@ -110,6 +112,12 @@ struct TabletTruth {
     mutating func note(committed other: Membership) {
         guard other.number > membership?.number ?? Generation(0) else { return }
         membership = other
+        rules.append((lastCommitted, other.acknowledgement.rule))
+    }
+
+    /// The last rule that was reported as committed before the entry at `index`; nil without one.
+    func rule(before index: LogIndex) -> AcknowledgementRule? {
+        rules.last { $0.since < index }?.rule
     }
 
     /// The last entry that was committed in a term before `term`. Every leader of `term` must have

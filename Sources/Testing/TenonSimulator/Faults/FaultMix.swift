@@ -19,6 +19,10 @@ package struct FaultMix: Sendable {
     /// The longest value that clients write while a node is absent, in bytes.
     package var valueBytesMax = 1 << 20
 
+    /// Whether an old copy of a folder reaches only the nodes that were absent. They must then ask
+    /// the other nodes to expose the copy (Rule I2).
+    var hidesCopies = false
+
     /// Whether the mix contains faults of clocks.
     var hasWrongClocks: Bool {
         let kinds: [FaultKind] = [.clockJump, .clockLeap, .clockDrift, .clockFar, .clockFarAll]
@@ -313,7 +317,12 @@ struct FaultDrawing {
         let away = drawn(nodeCount / 2, of: others)
         guard !away.isEmpty, event.beginsAt > 50 else { return [] }
         let lasts = 50 + event.lasts / 2 + draw(below: max(event.lasts / 4, 1))
-        return [.init(beginsAt: event.beginsAt - 50, lasts: lasts, .crash(.nodes(away)))]
+        let absence = FaultSchedule.Event(
+            beginsAt: event.beginsAt - 50, lasts: lasts, .crash(.nodes(away)))
+        guard mix.hidesCopies else { return [absence] }
+        let ways = FaultWay.between(struck, and: others.filter { !away.contains($0) })
+        let (half, cut) = (event.lasts / 2, Fault.cut(ways, isBreaking: true))
+        return [absence, .init(beginsAt: event.beginsAt + half, lasts: half, cut)]
     }
 
     private mutating func drawn(_ count: Int, of nodes: [Int]) -> [Int] {

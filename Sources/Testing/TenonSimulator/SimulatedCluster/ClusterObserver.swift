@@ -18,6 +18,8 @@ package protocol ClusterObserver: AnyObject {
     func ran(_ job: BackgroundJob, changing paths: [String], on host: SimulatedHost)
     /// A node holds `bytes` bytes of answers for a client that does not read.
     func held(_ bytes: Int, on host: SimulatedHost)
+    /// A client has ended a call as not applied. `openAttempts` of its writes may have run.
+    func reportedAsNotApplied(_ message: String, openAttempts: Int)
     /// The process of `host` has ended. The disk shows the state after the crash or the power cut.
     func ended(_ host: SimulatedHost, isPowerCut: Bool)
 }

@@ -19,6 +19,7 @@ final class SimulatedClientLoop {
     private var timerAt = Instant.distantFuture
     private var draws: SeededGenerator
     private var waiting: [(id: RequestID, completion: (CallEnd) -> Void)] = []
+    private var attempts = OpenAttempts()
     /// The number of answers that have arrived in batches.
     private(set) var batchedAnswers = 0
     /// The identity of all later connections.
@@ -83,12 +84,17 @@ final class SimulatedClientLoop {
         for link in effects.connects { connect(link) }
         for link in effects.flushes {
             let bytes = dispatch.takeOutbox(of: link)
+            attempts.sent(bytes)
             if !bytes.isEmpty, !isTunnelBroken(link) { connections[link]?.sendToNode(bytes) }
         }
         for ended in effects.completions {
             let (id, end) = (ended.id, ended.result)
             guard let place = waiting.firstIndex(where: { $0.id == id }) else {
                 preconditionFailure("call \(id) ended and nobody waits for it")
+            }
+            let open = attempts.end(id)
+            if case .failure(let error) = end, error.outcome == .notApplied {
+                cluster.observer?.reportedAsNotApplied(error.message, openAttempts: open)
             }
             waiting.remove(at: place).completion(end)
         }
@@ -197,6 +203,7 @@ final class SimulatedClientLoop {
             if hasBalancer, single.id == callID, entries[link] != nil {
                 cluster.chronicle.noteTunnel()
             }
+            attempts.answered(by: single)
             replacement = intercept(single, host)
         }
         var writer = ByteWriter()

@@ -46,6 +46,8 @@ package struct Scenario: Sendable {
     package var hasRevocations = false
     /// Whether a ``Custodian`` tries legal holds, approvals and signatures.
     var hasSafeguards = false
+    /// Whether a ``GateTester`` sends batches that the nodes must refuse.
+    var hasGateTester = false
     /// The size of each aging load of a run; empty without such loads. With them, stores are
     /// always small, and the run ends with a check of their garbage (Rule S13).
     package var agingSizes: [AgingSize] = []

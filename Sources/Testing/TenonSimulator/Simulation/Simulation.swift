@@ -142,6 +142,9 @@ package final class Simulation {
             RuleLifter(cluster, pauseMax: pause, seed: report.seed).run(
                 until: cluster.now + scenario.span)
         }
+        if scenario.hasGateTester {
+            GateTester(checker, seed: report.seed).run(until: cluster.now + scenario.span)
+        }
         pass(scenario.span + .milliseconds(1))
         checkLeaders(of: scenario)
         injector.end()

@@ -6,6 +6,9 @@ internal import TenonWire
 extension Check {
     /// Transactions over tablets are strictly serializable (Rule S10).
     package static let noCycles = Check("no cycles among transactions")
+    /// No transaction commits a key at or below the version of a get that has missed the write
+    /// (Rules S7, S10).
+    package static let readsFinal = Check("a get misses no earlier commit")
     /// A watch reports each change once and in order, at every replica (Rule S11).
     package static let watchesComplete = Check("watches are complete")
     /// A value stays until it is replaced, or until its own lifetime has ended (Rule S12).
@@ -52,6 +55,10 @@ package final class LedgerWorkload: Workload {
     private var watching = 0
     /// The version of the value that the last get of each account has returned.
     private var finalVersions: [Bytes: Timestamp] = [:]
+    /// The versions of the acknowledged writes of each account.
+    private var commits: [Bytes: [Timestamp]] = [:]
+    /// The gets of accounts, with the version of the value and the version of the read.
+    private var gets: [(key: Bytes, found: Timestamp, at: Timestamp)] = []
     private var notes: LedgerNotes
     /// The porter's last write of each key, if it was acknowledged, and the end of its lifetime.
     private var passes: [Bytes: (value: Bytes, due: Timestamp)] = [:]
@@ -224,7 +231,8 @@ package final class LedgerWorkload: Workload {
         where !accounts.contains(key):
             checkPass(key, value, at: point.version)
             if notes.keys.contains(key) { notes.saw(value, of: key, at: point.version) }
-        case (.get(let key, _, _), .answer(.value(let value, _))):
+        case (.get(let key, _, _), .answer(.value(let value, let point))):
+            gets.append((key, value?.version ?? .zero, point.version))
             var operation = HistoryOperation(.get(key: key), by: place, at: sentAt)
             operation.note(result, now: moment.now)
             operations.append(operation)
@@ -258,7 +266,9 @@ package final class LedgerWorkload: Workload {
             succeeded ? transaction.then : transaction.else, operation.results)
         {
             switch step {
-            case .put(let key, let value, _): balances[key] = value
+            case .put(let key, let value, _):
+                balances[key] = value
+                if let version = operation.version { commits[key, default: []].append(version) }
             case .get(let key): balances[key] = result.storedValue?.bytes
             default: break
             }
@@ -321,5 +331,14 @@ package final class LedgerWorkload: Workload {
         let torn = notes.violation().map { [CheckFailure(.rangesGoAtOnce, $0)] } ?? []
         let first = cycle.map { [$0] } ?? []
         return first + found + torn + gaps.map { CheckFailure(.watchesComplete, $0) }
+            + missedCommits.prefix(1)
+    }
+
+    private var missedCommits: [CheckFailure] {
+        gets.compactMap { key, found, version in
+            commits[key]?.first { found < $0 && $0 <= version }.map {
+                CheckFailure(.readsFinal, "a get of \(key) at \(version) misses the write at \($0)")
+            }
+        }
     }
 }
