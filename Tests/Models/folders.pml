@@ -12,18 +12,12 @@
 // oldEnds       A folder that lacks an event which a peer knows ends when it meets this peer.
 // newestStays   No other folder ends.
 //
-// The code has two of the faults, which let the peers count the votes of two different processes:
-// - `knownBootUnasked`: after a restart or an objection, a peer accepts the boot that it remembers
-//   without an inquiry, although it may have let the other peer go on with a rival.
-// - `answerOutlivesInquiry`: an answer also counts for a later inquiry about the same process.
-// With `gaps=1`, a search has both faults, and checks all properties but `oneHistory`.
-//
-// quick: boots=2 writes=2 crashes=1 timeouts=0 noncesFall=0 gaps=0
-// quick: boots=3 writes=1 crashes=0 timeouts=0 noncesFall=1 gaps=0
-// quick: boots=2 writes=1 crashes=1 timeouts=1 noncesFall=1 gaps=1
-// long: boots=3 writes=1 crashes=1 timeouts=0 noncesFall=0 gaps=0
-// long: boots=3 writes=1 crashes=0 timeouts=1 noncesFall=0 gaps=1
-// long: boots=2 writes=2 crashes=2 timeouts=1 noncesFall=1 gaps=1
+// quick: boots=2 writes=2 crashes=1 timeouts=0 noncesFall=0
+// quick: boots=3 writes=1 crashes=0 timeouts=0 noncesFall=1
+// quick: boots=2 writes=1 crashes=1 timeouts=1 noncesFall=1
+// long: boots=3 writes=1 crashes=1 timeouts=0 noncesFall=0
+// long: boots=3 writes=1 crashes=0 timeouts=1 noncesFall=0
+// long: boots=2 writes=2 crashes=2 timeouts=1 noncesFall=1
 //
 // fault: knownBootUnasked oneHistory
 // fault: answerOutlivesInquiry oneHistory
@@ -83,7 +77,6 @@ Answer answer[2];
 
 hidden byte own, next, lacks, isNew;
 
-#define hasGap(fault) (bound(gaps) || isPlanted(fault))
 #define haveDiverged(a, b) (!covers(a, b) && !covers(b, a))
 // Nonces are random, so a later one may be lower.
 #define isLower(a, b) (bound(noncesFall) -> a > b : a < b)
@@ -135,7 +128,7 @@ inline dropAnswer(n) {
 
 // `PeerInquiries.begin`.
 inline beginInquiry(n) {
-    when(!hasGap(answerOutlivesInquiry), dropAnswer(n));
+    when(!isPlanted(answerOutlivesInquiry), dropAnswer(n));
     peer[n].isOpen = true; peer[n].isWaiting = true; peer[n].isDoubted = false
 }
 
@@ -153,7 +146,7 @@ inline hearHello(n, p) {
         if
         :: peer[n].isOpen && peer[n].speaker == p
         :: else ->
-            isNew = (hasGap(knownBootUnasked) -> peer[n].memory.nonce : peer[n].speaker) != p;
+            isNew = (isPlanted(knownBootUnasked) -> peer[n].memory.nonce : peer[n].speaker) != p;
             peer[n].speaker = p;
             if
             :: (isNew || peer[n].isDoubted || peer[n].isOpen) &&
@@ -175,7 +168,7 @@ inline hearFrame(n) {
         require(noOldVote, !haveDiverged(process[own].events, peer[n].seen));
         require(noOldVote, !haveDiverged(process[own].events, peer[n].heard));
         require(oneHistory,
-            bound(gaps) || timeouts > 0 || !haveDiverged(process[own].events, peer[1 - n].seen));
+            timeouts > 0 || !haveDiverged(process[own].events, peer[1 - n].seen));
         when(process[own].boot > 1, reached(restartedNodeVotes));
         set(peer[n].memory, own, process[own].position, process[own].events);
         peer[n].seen = peer[n].seen | process[own].events

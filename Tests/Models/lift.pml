@@ -12,16 +12,11 @@
 // twoSites        While the rule is in force, each commit is on voters with data in both cities.
 // liftSuffices    Under a lift, a leader commits each entry that its majorities have.
 //
-// The code has the fault `targetOutlivesLift`: a leader whose directory still shows the lift
-// follows a late target of that time, and drops the restored rule.
-// With `gaps=1`, a search has this fault, and checks all properties but `twoSites`.
-//
-// quick: old=7 new=13 terms=2 entries=5 gaps=0
-// quick: old=7 new=13 terms=2 entries=5 gaps=1
-// quick: old=31 new=21 terms=2 entries=3 gaps=0
-// long: old=7 new=13 terms=3 entries=5 gaps=0
-// long: old=7 new=13 terms=2 entries=6 gaps=1
-// long: old=31 new=21 terms=2 entries=5 gaps=0
+// quick: old=7 new=13 terms=2 entries=5
+// quick: old=31 new=21 terms=2 entries=3
+// long: old=7 new=13 terms=3 entries=5
+// long: old=7 new=13 terms=2 entries=6
+// long: old=31 new=21 terms=2 entries=5
 //
 // fault: jointSkipped oneLeader
 // fault: liftEndsJoint leaderComplete
@@ -125,7 +120,7 @@ inline noteCommit() {
         printf("entry %d is committed on the nodes %d\n", e, holders);
         require(leaderComplete, has(entry[e].log, committed));
         require(twoSites,
-            bound(gaps) || !isRuleInForce || (holders & 3) != 0 && (holders & 12) != 0);
+            !isRuleInForce || (holders & 3) != 0 && (holders & 12) != 0);
         when((holders & 12) == 0, reached(committedInOneCity));
         when(entry[e].number == LIFT && isJoint(e), reached(liftInJointConfiguration));
         when(entry[e].incoming != bound(old) && !isJoint(e), reached(votersChanged));
@@ -162,11 +157,10 @@ inline follow(n, newTerm) { node[n].term = newTerm; node[n].isLeader = false; no
     (isStrict -> (node[n].copy == LIFTED -> RESTORED : node[n].copy) \
         : (lastOf(n).needsSites -> LIFTED : node[n].copy))
 
-// The directory sends a target without the rule only during the lift.
+// The directory sends a target without the rule only during the lift, but it may arrive later.
 #define mayHaveTarget(n, isStrict) \
-    (isStrict || directory == LIFTED \
-        || directory == RESTORED \
-            && (!lastOf(n).needsSites || bound(gaps) || isPlanted(targetOutlivesLift)))
+    (isStrict || directory >= LIFTED \
+        && (!lastOf(n).needsSites || lastOf(n).number <= LIFT || isPlanted(targetOutlivesLift)))
 
 // `Tablet.advanceMembers` and `Raft.changeMembers`. Each node receives entries, like a learner.
 #define changeMembers(n, voters, isStrict) \

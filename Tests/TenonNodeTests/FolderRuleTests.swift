@@ -265,14 +265,6 @@ struct FolderRuleTests {
         cluster.run(for: .seconds(3))
         cluster.double(3, on: 4, for: 2)
         cluster.startAll()
-        func hears(_ node: Int, _ machine: Int) -> Bool {
-            guard let node = cluster.host(node).node, let peer = cluster.host(machine).node else {
-                return false
-            }
-            return node.isSpeaker(peer.identity.nonce, of: peer.id)
-                && !node.peers.inquiries.isOpen(about: peer.id)
-                && !node.peers.inquiries.isDoubted(peer.id)
-        }
         for _ in 0..<2 {
             let areBothHeard = cluster.run(within: .seconds(2)) { hears(1, 3) && hears(2, 4) }
             try check(!areBothHeard, "a folder votes once")
@@ -282,6 +274,29 @@ struct FolderRuleTests {
         cluster.run(for: .seconds(3))
         let running = [3, 4].filter { cluster.host($0).isRunning }
         try check(original == .running ? running == [3] : running.count == 1, "one process ends")
+    }
+
+    private func hears(_ node: Int, _ machine: Int) -> Bool {
+        guard let node = cluster.host(node).node, let peer = cluster.host(machine).node else {
+            return false
+        }
+        return node.isSpeaker(peer.identity.nonce, of: peer.id)
+            && !node.peers.inquiries.isOpen(about: peer.id)
+            && !node.peers.inquiries.isDoubted(peer.id)
+    }
+
+    /// Node 1 restarts, and has not met the paused original when node 2 asks about the copy.
+    @Test func `a restarted node asks about a process that it remembers`() throws {
+        cluster.pause(3)
+        cluster.crash(1)
+        cluster.run(for: .seconds(3))
+        cluster.double(3, on: 4, for: 2)
+        cluster.startAll()
+        try check(cluster.run(within: .seconds(10)) { hears(2, 4) }, "the copy is accepted")
+        cluster.resume(3)
+        let areBothHeard = cluster.run(within: .seconds(5)) { hears(1, 3) && hears(2, 4) }
+        try check(!areBothHeard, "a folder votes once")
+        try check(cluster.put("a", "new") != nil, "the cluster serves")
     }
 
     @Test func `a copy does not displace a process that answers`() throws {
@@ -373,6 +388,13 @@ struct FolderRuleTests {
                 find(.rivalConcealed, breaking: "a folder votes once") {
                     try $0.`only one process of a doubled folder is heard`(original: original)
                 }
+            }
+            find(.knownBootUnasked, breaking: "a folder votes once") {
+                try $0.`a restarted node asks about a process that it remembers`()
+            }
+            BrokenPromise.find(.answerOutlivesInquiry, breaking: "the inquiry waits") {
+                try PeerInquiriesTests()
+                    .`an answer to an earlier inquiry about a process does not end a later one`()
             }
             find(.joinedMemberIgnored) {
                 try $0.`empty founders form no cluster beside a member that has joined`()

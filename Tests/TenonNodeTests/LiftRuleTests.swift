@@ -101,6 +101,29 @@ struct LiftRuleTests {
         try check(cluster.put("a", "3") == nil, "one city does not commit")
     }
 
+    /// The tablet gets its rule back behind the directory, which thus plays an old copy.
+    @Test func `a target from the time of a lift does not drop the restored rule`() throws {
+        let strict = try #require(leader?.raft.membership)
+        try alter(.lift)
+        try awaitRule()
+        try #require(leader).raft.changeMembers(
+            voters: strict.incoming, learners: [], acknowledgement: strict.acknowledgement,
+            now: cluster.now)
+        try check(cluster.put("a", "1") != nil, "writes continue")
+        let node = try #require(cluster.leader().flatMap { cluster.host($0).node })
+        let isDropped = cluster.run(within: .seconds(2), every: .milliseconds(10)) {
+            node.members.setTarget(
+                MemberTarget(voters: strict.incoming, learners: [], acknowledgement: .majority),
+                of: tablet)
+            return leader?.raft.membership.acknowledgement.rule != .city
+        }
+        try check(!isDropped, "the rule stays")
+        loseRemoteSite()
+        try alter(.lift)
+        try awaitRule()
+        try check(cluster.put("a", "2") != nil, "a new lift works")
+    }
+
     @Test func `a lift ends a change of the rule that the lost site holds up`() throws {
         loseRemoteSite()
         try alter(.lift)
@@ -234,6 +257,9 @@ struct LiftRuleTests {
 
     #if PLANTED_FAULTS
         private static func findAll() {
+            BrokenPromise.find(.targetOutlivesLift, breaking: "the rule stays") {
+                try Self().`a target from the time of a lift does not drop the restored rule`()
+            }
             for fault in [PlantedFault.liftEndsEarly, .liftRepeated] {
                 BrokenPromise.find(fault, breaking: "the rule stays") {
                     try Self().`an old copy of the directory does not lift a restored rule`()

@@ -25,11 +25,11 @@ import Testing
         #expect(inquiries.begin(hello(), asking: [NodeID(3), NodeID(4)], until: soon) == true)
         #expect(inquiries.isOpen(about: NodeID(2)))
         #expect(inquiries.hold(frame(10), .consensus, of: NodeID(2)) == true)
-        inquiries.answered(by: NodeID(3), of: NodeID(2), nonce: 9)
+        inquiries.answered(by: NodeID(3), of: NodeID(2), nonce: 9, now: .zero)
         #expect(inquiries.takeFinished(now: .zero).isEmpty)
-        inquiries.answered(by: NodeID(4), of: NodeID(2), nonce: 8)
+        inquiries.answered(by: NodeID(4), of: NodeID(2), nonce: 8, now: .zero)
         #expect(inquiries.takeFinished(now: .zero).isEmpty, "an answer about another life")
-        inquiries.answered(by: NodeID(4), of: NodeID(2), nonce: 9)
+        inquiries.answered(by: NodeID(4), of: NodeID(2), nonce: 9, now: .zero)
         let finished = inquiries.takeFinished(now: .zero)
         #expect(finished.map(\.held.count) == [1])
         #expect(inquiries.isEmpty)
@@ -58,8 +58,23 @@ import Testing
         #expect(
             inquiries.begin(hello(), asking: [NodeID(3)], until: soon) == true, "its second link")
         #expect(inquiries.begin(hello(nonce: 10), asking: [NodeID(3)], until: soon) == true)
-        inquiries.answered(by: NodeID(3), of: NodeID(2), nonce: 10)
+        inquiries.answered(by: NodeID(3), of: NodeID(2), nonce: 10, now: .zero)
         #expect(inquiries.takeFinished(now: .zero).map(\.held.count) == [0])
+    }
+
+    @Test func `an answer to an earlier inquiry about a process does not end a later one`() throws {
+        var inquiries = PeerInquiries()
+        let later = soon + .milliseconds(400)
+        for (nonce, until) in [(9, soon), (10, soon), (9, later)] as [(UInt64, Instant)] {
+            _ = inquiries.begin(hello(nonce: nonce), asking: [NodeID(3)], until: until)
+        }
+        let early = Instant.zero + .milliseconds(499)
+        inquiries.answered(by: NodeID(3), of: NodeID(2), nonce: 9, now: early)
+        guard inquiries.takeFinished(now: early).isEmpty else {
+            throw BrokenPromise(promise: "the inquiry waits")
+        }
+        inquiries.answered(by: NodeID(3), of: NodeID(2), nonce: 9, now: soon)
+        #expect(inquiries.takeFinished(now: soon).count == 1)
     }
 
     @Test func `what is held is bounded`() {

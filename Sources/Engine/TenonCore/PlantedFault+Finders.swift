@@ -65,7 +65,8 @@
             case .firstWelcomeTrusted, .endedEpochKept: true
             case .snapshotStartsAgain, .snapshotSkipsLostChunks, .assignedReplicasIgnored: true
             case .newLifeUnasked, .outdatedFolderRuns, .bootsForgotten, .refusalNotSaved,
-                .rivalConcealed, .joinedMemberIgnored, .newestHeaderOverwritten:
+                .rivalConcealed, .joinedMemberIgnored, .newestHeaderOverwritten,
+                .knownBootUnasked, .answerOutlivesInquiry, .targetOutlivesLift:
                 true
             case .saltKeptAfterRecovery, .batchHeaderTrusted, .namedSegmentWiped, .onlyHeaderWiped:
                 true

@@ -114,6 +114,10 @@ package enum PlantedFault: Sendable {
     case refusalNotSaved
     /// A node does not tell that it deals with another process of the same folder (Rule I2).
     case rivalConcealed
+    /// After its restart, a node accepts the boot that it remembers without an inquiry (Rule I2).
+    case knownBootUnasked
+    /// An answer also counts for a later inquiry about the same process (Rule I2).
+    case answerOutlivesInquiry
     /// Empty founders ignore a member that has joined, and that still has data (Rule I1).
     case joinedMemberIgnored
     /// A leader does not tell a node to create the voter that the node lacks.
@@ -257,6 +261,8 @@ package enum PlantedFault: Sendable {
     case liftEndsEarly
     /// A leader takes a lift that its tablet has passed already (Rule C13).
     case liftRepeated
+    /// A leader whose directory still shows a lift drops the restored rule (Rule C13).
+    case targetOutlivesLift
     /// A recovery plan states no loss, although a remote voter has not reported (Rule C13).
     case unseenVoterIgnored
     /// A leader that hears from no quorum does not step down (no check-quorum).

@@ -99,7 +99,10 @@ final class MemberChanges: NodeComponent {
         else { return false }
         guard target.acknowledgement == .majority else { return keyspace.lift != nil }
         let rule = tablet.membership.acknowledgement.rule
-        return keyspace.lift == nil && rule != .majority && rule == keyspace.policy.acknowledgement
+        guard rule != .majority, rule == keyspace.policy.acknowledgement else { return false }
+        // A rule above the lift's number has been restored, so this copy of the directory is old.
+        guard let lift = keyspace.lift else { return true }
+        return tablet.membership.number > lift && !isPlanted(.targetOutlivesLift)
     }
 
     private func advance(_ id: TabletID, now: Instant) {

@@ -7,7 +7,7 @@ package import TenonWire
 /// boot of the peer refuses this copy. But a node that was away during the later boot would accept
 /// the copy. These two nodes could then elect a leader that lacks acknowledged writes.
 ///
-/// So if a peer comes with an unknown boot number or nonce, this node takes these steps:
+/// So if a process begins to speak for a peer, this node takes these steps:
 ///
 /// 1. The node asks all other nodes for their memories of the peer.
 /// 2. Until they have answered, the node holds the peer's messages.
@@ -21,6 +21,8 @@ package import TenonWire
 package struct PeerInquiries: Sendable {
     /// Maximum bytes that this node holds for a peer during an inquiry.
     package static let heldBytesMax = 8 << 20
+    /// The number of ended inquiries that this node remembers.
+    private static let endedMax: Int = 2 * Directory.nodesMax
 
     /// A frame that a peer sent before this node had decided whether to accept the peer.
     package struct HeldFrame: Sendable {
@@ -36,6 +38,8 @@ package struct PeerInquiries: Sendable {
         fileprivate var waitingFor: Set<NodeID>
         /// The time at which the inquiry ends, even without all answers.
         fileprivate var until: Instant
+        /// The time before which an answer may belong to an earlier inquiry about this process.
+        fileprivate var answersCountFrom: Instant
         package fileprivate(set) var held: [HeldFrame] = []
         fileprivate var heldBytes = 0
     }
@@ -43,6 +47,8 @@ package struct PeerInquiries: Sendable {
     private var inquiries: [NodeID: Inquiry] = [:]
     /// Peers for which another node may have accepted a rival. They need a new inquiry.
     private var doubted: Set<NodeID> = []
+    /// The processes of the last ended inquiries, with the time until which answers may follow.
+    private var ended: [(nonce: UInt64, until: Instant)] = []
 
     package init() {}
 
@@ -58,6 +64,9 @@ package struct PeerInquiries: Sendable {
 
     /// Whether `node` needs a new inquiry before this node handles its next message.
     func isDoubted(_ node: NodeID) -> Bool { doubted.contains(node) }
+
+    /// Demands a new inquiry about `node`.
+    mutating func doubt(_ node: NodeID) { doubted.insert(node) }
 
     /// Lets `asker` go on with a rival of the process `own`, which speaks for a peer here. That
     /// process then needs a new answer of `asker`.
@@ -89,7 +98,12 @@ package struct PeerInquiries: Sendable {
     }
 
     /// Ends the inquiry about a refused peer, and drops its frames.
-    mutating func cancel(about peer: NodeID) { inquiries[peer] = nil }
+    mutating func cancel(about peer: NodeID) { end(about: peer) }
+
+    private mutating func end(about peer: NodeID) {
+        guard let inquiry = inquiries.removeValue(forKey: peer) else { return }
+        ended = ended.suffix(Self.endedMax - 1) + [(inquiry.hello.identity.nonce, inquiry.until)]
+    }
 
     /// Begins an inquiry about a peer whose boot is new to this node. Several links of the same
     /// boot share an inquiry. A newer boot replaces the inquiry about the previous boot.
@@ -104,10 +118,12 @@ package struct PeerInquiries: Sendable {
             inquiries[peer.node]?.hello = hello
             return true
         }
-        inquiries[peer.node] = nil
+        end(about: peer.node)
         guard !others.isEmpty else { return false }
+        let earlier = ended.last { $0.nonce == peer.nonce && !isPlanted(.answerOutlivesInquiry) }
         inquiries[peer.node] = Inquiry(
-            hello: hello, waitingFor: others, until: until)
+            hello: hello, waitingFor: others, until: until,
+            answersCountFrom: earlier?.until ?? .zero)
         return true
     }
 
@@ -125,8 +141,11 @@ package struct PeerInquiries: Sendable {
     }
 
     /// Notes that `node` has answered the question about the boot of `peer` with this nonce.
-    package mutating func answered(by node: NodeID, of peer: NodeID, nonce: UInt64) {
-        guard inquiries[peer]?.hello.identity.nonce == nonce else { return }
+    /// An answer that may be older than the inquiry does not count, so the question is repeated.
+    package mutating func answered(by node: NodeID, of peer: NodeID, nonce: UInt64, now: Instant) {
+        guard let inquiry = inquiries[peer], inquiry.hello.identity.nonce == nonce,
+            now >= inquiry.answersCountFrom
+        else { return }
         inquiries[peer]?.waitingFor.remove(node)
     }
 
@@ -147,7 +166,7 @@ package struct PeerInquiries: Sendable {
         let finished = inquiries.values
             .filter { $0.waitingFor.isEmpty || $0.until <= now }
             .sorted { $0.hello.identity.node < $1.hello.identity.node }
-        for inquiry in finished { inquiries[inquiry.hello.identity.node] = nil }
+        for inquiry in finished { end(about: inquiry.hello.identity.node) }
         return finished
     }
 

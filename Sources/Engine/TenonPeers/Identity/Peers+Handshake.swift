@@ -69,6 +69,7 @@ extension Peers {
             endAsRemoved()
             return loop.effects.halt
         }
+        doubtNewSpeaker(hello.identity)
         registry.greeted(by: hello)
         cluster.addresses.greeted(by: hello)
         if !beginInquiryIfNeeded(hello, now: now) { welcome(hello, now: now) }

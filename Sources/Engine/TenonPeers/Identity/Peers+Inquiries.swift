@@ -20,6 +20,15 @@ extension Peers {
         configuration.timers.electionMin + heartbeats.roundTrips.longestLag * 2
     }
 
+    /// Demands an inquiry about a process that does not speak for its node here yet, even if its boot
+    /// is known. Without a speaker, this node may have let another node go on with a rival.
+    func doubtNewSpeaker(_ peer: PeerIdentity) {
+        guard isFormed, !isSpeaker(peer.nonce, of: peer.node), !isPlanted(.knownBootUnasked) else {
+            return
+        }
+        inquiries.doubt(peer.node)
+    }
+
     /// Whether this node must ask the other nodes about an accepted peer before it handles the
     /// peer's messages. Begins the inquiry if so.
     func beginInquiryIfNeeded(_ hello: PeerHello, now: Instant) -> Bool {
@@ -89,7 +98,7 @@ extension Peers {
             inquiries.wait(
                 for: node, about: peer, until: now + inquiryPatience)
         } else {
-            inquiries.answered(by: node, of: peer, nonce: answer.nonce)
+            inquiries.answered(by: node, of: peer, nonce: answer.nonce, now: now)
         }
         loop.wantTurn()
     }
