@@ -24,12 +24,14 @@ RENDER = "tenon deploy render cluster.json"
 PLAYBOOK = "ansible-playbook -i tenon-deploy/inventory.json /usr/share/tenon/ansible/site.yml"
 SMALL = {"segments": 16, "segment-bytes": "9MiB", "memory-bytes": "512MiB", "cores": 1}
 # The mounts exist only in the namespace of this script. $@ are the control groups.
+# A container may ask for the state of the clock, but lacks the capability to set it.
 BOOT = """
     for group; do echo $$ > "$group/cgroup.procs"; done
     mkdir -p /run/systemd && mount -t tmpfs tmpfs /run/systemd
     mount -t overlay -o "lowerdir=$DEBIAN,upperdir=disk,workdir=work" overlay root
     exec systemd-nspawn --quiet --boot --register=no --keep-unit --console=passive \
         --link-journal=no --resolv-conf=off --timezone=off --directory root \
+        --system-call-filter="adjtimex clock_adjtime" \
         --network-namespace-path="$NETWORK" systemd.mask=timers.target
 """
 

@@ -1,6 +1,7 @@
 """From the package and the topology file to a cluster, and through the changes of its life."""
 
 import base64
+import ctypes
 import json
 import re
 import shutil
@@ -169,7 +170,9 @@ class Members(SiteTest):
         site = self.site
         self.add_five_hosts()
         site.install_at_desk()
+        site.kill_play(PACKAGE, task="Run tenon deploy apply")
         site.play(PACKAGE)
+        self.assertFalse(site["h1"].path("/run/tenon-founding").exists())
         writer, before = Writer(site), site["h1"].processes()
 
         site.add("h6", "beijing/bj1", nodes=2)
@@ -181,6 +184,8 @@ class Members(SiteTest):
 
         site["h3"].cut_power()
         self.assert_refused("-e tenon_restart=true", "UNREACHABLE")
+        options = "-e tenon_restart=true -e tenon_wait=2 --limit '!h3'"
+        self.assert_refused(options, "h3 does not answer")
         site.drop("h3")
         site.add("h7", "shanghai/sh2")
         self.assert_refused(PACKAGE, "-e tenon_remove=h3")
@@ -227,10 +232,16 @@ class Upgrade(SiteTest):
         site.file["gateway"] = {"hosts": ["h1", "h2"]}
         site.install_at_desk()
         site.play("-e tenon_package=old.deb")
-        old, before, writer = self.upgrade_status(), site.processes(), Writer(site)
+        old, writer = self.upgrade_status(), Writer(site)
         new_release = site.shell("tenon --version").split()[1]
         self.assertNotIn(new_release, self.releases())
 
+        site.kill_play(PACKAGE, task="Undrain h1")
+        self.assertEqual(self.releases(), [new_release] + [old["release"]] * 4)
+        site.play("-e tenon_package=old.deb -e tenon_downgrade=true")
+        self.assertEqual(self.releases(), [old["release"]] * 5)
+
+        before = site.processes()
         site.kill_play(PACKAGE, task="Restart h1")
         self.assertEqual(site.members()["h1"]["state"], "draining")
         for name in names[1:]:
@@ -274,8 +285,13 @@ class SmallCluster(SiteTest):
         site.file |= {"backup": False, "monitor": False, "encryption": False}
         site.install_at_desk()
         self.assert_refused("", "-e tenon_package=FILE")
-        site.play(PACKAGE)
+        # The hosts share the clock of this machine. adjtimex(2) returns 5 if it runs freely.
+        runs_freely = ctypes.CDLL(None).adjtimex(ctypes.create_string_buffer(512)) == 5
+        self.assertEqual("the clock is not synchronised" in site.play(PACKAGE), runs_freely)
         site.tenon("put alice 100")
+        site["h1"].run("systemctl stop tenon@h1; mv /srv/disk /srv/unmounted")
+        self.assert_refused("", "No node has data")
+        site["h1"].run("test ! -e /srv/disk; mv /srv/unmounted /srv/disk")
 
         # `tenon key enable` works only after the restart with a master key.
         del site.file["encryption"]
@@ -298,6 +314,8 @@ class SmallCluster(SiteTest):
 
         site.shell("mv tenon-deploy kept")
         self.assert_refused(PACKAGE, "is the CA of another cluster")
+        site.shell("rm -r tenon-deploy; cp -a kept tenon-deploy; rm tenon-deploy/cluster-id")
+        self.assert_refused(PACKAGE, "a cluster with other founders")
         site.shell("rm -r tenon-deploy; mv kept tenon-deploy")
         self.assertEqual(site.processes(), before)
 
@@ -312,6 +330,18 @@ class SmallCluster(SiteTest):
             self.assertNotEqual(processes, before[host])
         self.assertEqual(site["h1"].run(secrets), changed)
         self.assertEqual(site.tenon("get alice"), "100")
+
+        # The agent gets its key for S3, but no store listens.
+        profile = "[default]\naws_access_key_id = name\naws_secret_access_key = secret"
+        site.shell(f"umask 077; echo '{profile}' > tenon-deploy/s3-credentials")
+        site.file["backup"] = {"to": "s3://bank/main", "endpoint": "http://127.0.0.1:9000"}
+        self.assertRegex(site.play(fails=True), r"tenon-backup.service has ended.*127.0.0.1:9000")
+        owner = site["h1"].run("stat --format '%U %a' /etc/tenon-backup/s3-credentials")
+        self.assertEqual(owner, "tenon-backup 600")
+        site.file["backup"] = False
+        site.play()
+        state = site["h1"].run("systemctl show -P ActiveState -P UnitFileState tenon-backup")
+        self.assertEqual(state.split(), ["inactive", "disabled"])
 
         site["h1"].run("dpkg --purge tenon; ls /srv/disk/tenon/node /etc/tenon/h1/master.key")
         self.assertEqual(site["h1"].processes(), {})
