@@ -124,6 +124,8 @@ class Site:
         self.network, self.machines, self.file = Network(), {}, {"hosts": [], "settings": SMALL}
         # The output of all playbooks.
         self.output = ""
+        # The options of the clients that write data. Without them, they act as the operator.
+        self.client = ""
         self.key = self.network.folder / "key"
         run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.key)
 
@@ -193,7 +195,7 @@ class Site:
 
     def spawn(self, *words, log, **streams):
         """Starts a client at the desk, for `Writer`."""
-        command = self[DESK].command(f". tenon-deploy/env; exec {' '.join(words)}", "ops")
+        command = self[DESK].command(f". tenon-deploy/env; exec {' '.join(words)} {self.client}", "ops")
         return self.network.spawn(DESK, *command, log=log, **streams)
 
     def play(self, options="", *, fails=False):

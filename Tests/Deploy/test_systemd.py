@@ -16,7 +16,7 @@ PACKAGE = "-e tenon_package=tenon.deb"
 # All commands of a new operator, besides writing the file.
 INSTALL = (ROOT / "Docs/Guides/Deploy.md").read_text().split("## Install\n")[1].split("\n## ")[0]
 COMMANDS = re.findall(r"(?m)^\$ (.*)", INSTALL)
-# `admin` has all roles, until the operator gives the duties to different persons.
+# `admin` has all roles, unless the file names persons.
 DUTIES = "duties: not separated (admin)"
 
 
@@ -38,7 +38,8 @@ class SiteTest(unittest.TestCase):
     def assert_healthy(self, *names):
         status = self.site.status()
         self.assertEqual(status["verdict"], "serving")
-        self.assertEqual([finding["text"] for finding in status["findings"]], [DUTIES])
+        allowed = [] if "persons" in self.site.file else [DUTIES]
+        self.assertEqual([finding["text"] for finding in status["findings"]], allowed)
         states = {node["name"]: node["state"] for node in status["nodes"]}
         self.assertEqual(states, dict.fromkeys(names, "serving"))
 
@@ -85,6 +86,7 @@ class NewCluster(SiteTest):
     def test_the_guide_gives_a_cluster_that_a_backup_and_its_key_restore(self):
         site, names = self.site, ["h1", "h2", "h3", "h4", "h5"]
         self.add_five_hosts()
+        site.file["persons"] = {"operator": "ops", "security": "keys", "auditor": "audit"}
         site.open_desk()
         site.save_file()
         self.assertLessEqual(len(COMMANDS), 8)
@@ -92,15 +94,18 @@ class NewCluster(SiteTest):
         site.output = site.shell("\n".join([talkative, *COMMANDS]))
         self.assertIn("verdict: all keyspaces serve\n", site.output)
         self.assert_healthy(*names)
-        self.assertIn("100 % encrypted", site.tenon("key status"))
+        self.assertIn("100 % encrypted", site.tenon("key status --certs tenon-deploy/ca/keys"))
         self.await_scrapes(5)
         self.assertIn("TenonBackupOld", json.dumps(self.ask_prometheus("rules")))
         self.assert_only_ports(site["h4"], {22, 7501, 7601})
         self.assert_idle(PACKAGE)
         self.assert_secrets_are_safe()
 
+        site.tenon("cert client bank")
+        site.tenon("access grant bank all-data --certs tenon-deploy/ca/keys")
+        site.client = "--certs tenon-deploy/ca/bank"
         writer = Writer(site)
-        site.tenon("put --keyspace accounts alice 100")
+        site.tenon(f"put --keyspace accounts alice 100 {site.client}")
         site["h2"].cut_power()
         site["h2"].boot()
         site.tenon("node wait h2")
@@ -109,9 +114,11 @@ class NewCluster(SiteTest):
         self.lose_all_but("/srv/backup/main", "/home/ops/tenon-deploy/recovery.key")
         site.play(f"{PACKAGE} -e tenon_for_restore=true")
         self.assertEqual(site["h5"].processes().keys(), {"tenon@h5"})
-        self.assertIn("equal digests", site.tenon("restore --from main --keys recovery.key"))
+        restore = "restore --from main --keys recovery.key --certs tenon-deploy/ca/admin"
+        self.assertIn("equal digests", site.tenon(restore))
+        site.tenon("cert client bank")
         self.assertEqual(writer.count_lost(), 0)
-        self.assertEqual(site.tenon("get --keyspace accounts alice"), "100")
+        self.assertEqual(site.tenon(f"get --keyspace accounts alice {site.client}"), "100")
         site.play()
         self.await_backup()
         self.await_scrapes(5)

@@ -20,6 +20,7 @@ final class DeployTests {
         {"hosts": [\(rows.joined(separator: ","))], "port": 17501,
          "settings": {"segment-bytes": "9MiB", "segments": 5, "allow-volatile": true},
          "keyspaces": [{"name": "accounts", "survive": "dc", "retention": "\(retention)"}],
+         "persons": {"operator": "ops", "security": "keys", "auditor": "audit"},
          "backup": {"to": "s3://bucket/main"}, "gateway": {"hosts": ["h2"]}}
         """.write(toFile: root + "/cluster.json", atomically: true, encoding: .utf8)
         let result = try await Binary.run(
@@ -60,8 +61,10 @@ final class DeployTests {
         return try JSONDecoder().decode(Answer.self, from: Data(result.output.utf8))
     }
 
-    private func tenon(_ arguments: String) async -> String {
-        await Binary.shell(". '\(folder)/env' && '\(Binary.path)' \(arguments)")
+    /// Runs a command as the operator, or as another client.
+    private func tenon(_ arguments: String, as name: String? = nil) async -> String {
+        let client = name.map { "TENON_CERTS='\(folder)/ca/\($0)'" } ?? ""
+        return await Binary.shell(". '\(folder)/env' && \(client) '\(Binary.path)' \(arguments)")
     }
 
     @Test func `the cluster follows its file through a new host, a removal and a lost disk`()
@@ -73,16 +76,22 @@ final class DeployTests {
         }
         try await render(hosts: [1, 2, 3])
         for name in ["h1", "h2", "h3"] { try start(name, isFounding: true) }
-        try await awaitNodes("h1", "h2", "h3")
+        try await awaitNodes("h1", "h2", "h3", as: "admin")
         try await apply()
         #expect(try await apply().commands == [])
-        #expect(await tenon("key status").contains("100 % encrypted"))
+        #expect(await tenon("key status", as: "keys").contains("100 % encrypted"))
         #expect(
-            await tenon("key recovery show --check '\(folder)/recovery.key'; echo exit $?")
-                .contains("exit 0"))
-        #expect(await tenon("access test backup export accounts a").hasPrefix("yes"))
-        #expect(await tenon("access test gateway write accounts a").hasPrefix("no"))
-        #expect(await tenon("put --keyspace accounts alice 100").hasPrefix("version"))
+            await tenon(
+                "key recovery show --check '\(folder)/recovery.key'; echo exit $?", as: "keys"
+            )
+            .contains("exit 0"))
+        #expect(await tenon("access test backup export accounts a", as: "keys").hasPrefix("yes"))
+        #expect(await tenon("access test gateway write accounts a", as: "keys").hasPrefix("no"))
+        #expect(await tenon("status --json").contains(#""findings":[]"#))
+        #expect(await tenon("access list", as: "admin").contains("denied"))
+        _ = await tenon("cert client bank")
+        #expect(await tenon("access grant bank all-data", as: "keys").contains("has the role"))
+        #expect(await tenon("put --keyspace accounts alice 100", as: "bank").hasPrefix("version"))
 
         try await render(hosts: [2, 3, 4], retention: "2h")
         #expect(try await apply(exitCode: 1).steps == ["node invite h4"])
@@ -104,13 +113,15 @@ final class DeployTests {
         try await awaitNodes("h3")
         #expect(try await apply("--replace", "h3").steps == ["cert renew h3"])
         #expect(try await apply("--replace", "h3").commands == [])
-        #expect(await tenon("get --keyspace accounts alice") == "100\n")
+        #expect(await tenon("get --keyspace accounts alice", as: "bank") == "100\n")
     }
 
-    private func awaitNodes(_ names: String...) async throws {
+    private func awaitNodes(_ names: String..., as client: String? = nil) async throws {
         for name in names {
             try #require(
-                await Eventually.holds { await tenon("node wait \(name)").contains("is ready") })
+                await Eventually.holds {
+                    await tenon("node wait \(name)", as: client).contains("is ready")
+                })
         }
     }
 }

@@ -90,10 +90,18 @@ final class DeploymentTests {
         (file([host(1)], #""backup": {"to": "/var/lib/tenon", "host": "h1"}"#), "data of h1"),
         (file([host(1)], #""backup": {"to": "s3://b/c", "every": "1h"}"#), "up to 10m"),
         (file([host(1)], #""backup": false, "encryption": {"masterKey": "x"}"#), "file:/PATH"),
+        (persons("a", "a"), #""security" of "persons" needs another name than a"#),
+        (persons("admin", "a"), #""operator" of "persons" needs another name than admin"#),
         (keyspace(#""survive": "planet""#), "keyspace k: "),
         (keyspace(#""survive": "city""#), "keyspace k: "),
         (keyspace(#""home": "=elsewhere""#), "elsewhere"),
     ]
+
+    private static func persons(_ one: String, _ other: String) -> String {
+        file(
+            [host(1)],
+            #""persons": {"operator": "\#(one)", "security": "\#(other)", "auditor": "c"}"#)
+    }
 
     private static func keyspace(_ options: String) -> String {
         file(

@@ -59,6 +59,13 @@ struct LiftRuleTests {
         cluster.leader().flatMap { cluster.host($0).node?.tablets.peek(tablet) }
     }
 
+    private func ledTablet() throws -> (node: Node, tablet: Tablet) {
+        guard let node = cluster.leader().flatMap({ cluster.host($0).node }), let leader else {
+            throw BrokenPromise(promise: "the tablet has a leader")
+        }
+        return (node, leader)
+    }
+
     private var warnings: String {
         cluster.host(1).node?.status(now: cluster.now).warnings.joined() ?? "no status"
     }
@@ -103,14 +110,14 @@ struct LiftRuleTests {
 
     /// The tablet gets its rule back behind the directory, which thus plays an old copy.
     @Test func `a target from the time of a lift does not drop the restored rule`() throws {
-        let strict = try #require(leader?.raft.membership)
+        let strict = try ledTablet().tablet.raft.membership
         try alter(.lift)
         try awaitRule()
-        try #require(leader).raft.changeMembers(
+        let (node, led) = try ledTablet()
+        try led.raft.changeMembers(
             voters: strict.incoming, learners: [], acknowledgement: strict.acknowledgement,
             now: cluster.now)
         try check(cluster.put("a", "1") != nil, "writes continue")
-        let node = try #require(cluster.leader().flatMap { cluster.host($0).node })
         let isDropped = cluster.run(within: .seconds(2), every: .milliseconds(10)) {
             node.members.setTarget(
                 MemberTarget(voters: strict.incoming, learners: [], acknowledgement: .majority),

@@ -63,6 +63,7 @@ package struct Convergence {
         )
         history = try DeploymentHistory(in: folder)
         try checkConsent()
+        for person in Principal.persons(of: deployment) { planRights(of: person) }
         for node in deployment.nodes {
             try planVacancy(for: node)
             planMembership(of: node)
@@ -72,11 +73,23 @@ package struct Convergence {
         planEncryption()
         guard !consent.isForRestore else { return }
         for keyspace in deployment.keyspaces { plan(keyspace) }
-        for client in Principal.all(of: deployment) { planRights(of: client) }
+        for client in Principal.builtIn(of: deployment) { planRights(of: client) }
+        let admin = AccessRules.firstPrincipal
+        if !deployment.persons.isEmpty,
+            cluster.rules.grants.contains(where: { $0.principal == admin })
+        {
+            commands.append(["access", "revoke", admin])
+        }
         planRemovals()
         guard !consent.removals.isEmpty else { return }
         try deployment.kubernetes?.requireBalance(
             of: deployment.nodes.compactMap { cluster.directory.node(named: $0.name) })
+    }
+
+    /// Returns the duty that one of the ``commands`` needs.
+    package static func duty(for command: [String]) -> Duty {
+        let changesCluster = command[0] == "keyspace" || command.starts(with: ["node", "remove"])
+        return changesCluster || command.last == "--consent" ? .operator : .security
     }
 
     private func isNamed(_ node: String, in names: [String]) -> Bool {
@@ -135,6 +148,9 @@ package struct Convergence {
         joining.append(node.name)
         if member != nil || files.exists && !isInvited { successors.append(node.name) }
         guard !isInvited else { return }
+        if member != nil, !deployment.persons.isEmpty {
+            commands.append(["node", "invite", node.name, "--consent"])
+        }
         commands.append(
             ["node", "invite", node.name, "--host=" + node.host.address, "--out=" + files.path]
                 + (member == nil ? [] : ["--replace"]))

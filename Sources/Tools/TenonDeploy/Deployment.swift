@@ -90,6 +90,8 @@ package struct Deployment: Sendable {
     }
 
     package var hosts: [Host] = []
+    /// The person with each duty. Empty if `admin` keeps all duties.
+    var persons: [Duty: String] = [:]
     /// The port of each host's first node. Further nodes have the next ports.
     var port: Int = 7501
     package var keyspaces: [Keyspace] = []
@@ -115,6 +117,11 @@ package struct Deployment: Sendable {
         place == 0 ? host : "\(host)-\(place + 1)"
     }
 
+    /// Returns the client that has a duty.
+    package func principal(with duty: Duty) -> String {
+        persons[duty] ?? AccessRules.firstPrincipal
+    }
+
     /// The value of `TENON_ENDPOINTS`.
     package var endpoints: String {
         nodes.filter { !$0.isWitness }.map(\.endpoint).joined(separator: ",")
@@ -136,6 +143,7 @@ package struct Deployment: Sendable {
     package var warnings: [String] {
         var warnings: [String] = []
         if masterKey == .none { warnings.append("disks and backups are not encrypted") }
+        if persons.isEmpty { warnings.append("admin has all duties: give \"persons\"") }
         if backup == nil { warnings.append("there is no backup") }
         if let backup, !backup.isInS3, nodes.contains(where: { $0.host.name == backup.host }) {
             warnings.append(

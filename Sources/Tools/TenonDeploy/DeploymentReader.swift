@@ -46,7 +46,7 @@ package struct DeploymentReader {
             json, "the file",
             of: [
                 "hosts", "port", "settings", "keyspaces", "encryption", "backup", "gateway",
-                "monitor", "kubernetes", "roundTrips", "roundTripBetweenDatacenters",
+                "monitor", "kubernetes", "persons", "roundTrips", "roundTripBetweenDatacenters",
             ])
         deployment.port = try file.number("port", in: 1_024...65_000) ?? deployment.port
         let common = try settings(in: file)
@@ -62,6 +62,7 @@ package struct DeploymentReader {
         try checkNodes()
         for item in file.items("keyspaces") { try takeKeyspace(item) }
         try takeEncryption(file)
+        try takePersons(file)
         try takeBackup(file)
         try takeGateway(file)
         try takeMonitor(file)
@@ -198,6 +199,18 @@ package struct DeploymentReader {
             )
         } catch {
             throw JSONError("keyspace \(name): \(error)")
+        }
+    }
+
+    private mutating func takePersons(_ file: Section) throws(JSONError) {
+        guard let json = file.fields["persons"] else { return }
+        let section = try Section(json, "\"persons\"", of: Principal.personalDuties.map(\.rawValue))
+        for duty in Principal.personalDuties {
+            let name = try section.required(duty.rawValue, .name)
+            guard !deployment.persons.values.contains(name), !Principal.isReserved(name) else {
+                throw section.problem(duty.rawValue, "needs another name than \(name)")
+            }
+            deployment.persons[duty] = name
         }
     }
 

@@ -154,7 +154,12 @@ struct HostFiles {
 
     private var inventory: JSON {
         let hosts = deployment.hosts.map { JSON.Member($0.name, variables(of: $0)) }
-        return ["tenon": ["hosts": .object(hosts)]]
+        return [
+            "tenon": [
+                "vars": ["tenon_operator": .string(deployment.principal(with: .operator))],
+                "hosts": .object(hosts),
+            ]
+        ]
     }
 
     private func variables(of host: Deployment.Host) -> JSON {
@@ -176,7 +181,10 @@ struct HostFiles {
     private var environment: String {
         [
             ("TENON_ENDPOINTS", deployment.operatorEndpoints), ("TENON_CA", folder.authority.path),
-            ("TENON_CERTS", folder.certificates(ofClient: AccessRules.firstPrincipal).path),
+            (
+                "TENON_CERTS",
+                folder.certificates(ofClient: deployment.principal(with: .operator)).path
+            ),
         ].map { "export \($0)='\($1.replacing("'", with: #"'\''"#))'\n" }.joined()
     }
 }

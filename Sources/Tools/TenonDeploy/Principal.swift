@@ -6,6 +6,9 @@ struct Principal {
     static let gateway: String = "gateway"
     static let prometheus: String = "prometheus"
 
+    /// The duties of persons. Once the last is granted, the persons can do all that `admin` did.
+    static let personalDuties: [Duty] = [.operator, .auditor, .security]
+
     let name: String
     /// The built-in roles.
     var duties: [String] = []
@@ -14,7 +17,20 @@ struct Principal {
     /// The addresses at which the client serves others.
     var hosts: [String] = []
 
-    static func all(of deployment: Deployment) -> [Principal] {
+    /// Whether no person may have this name. The CA has a folder `issued`.
+    static func isReserved(_ name: String) -> Bool {
+        [AccessRules.firstPrincipal, BreakGlass.principal, backup, gateway, prometheus, "issued"]
+            .contains(name)
+    }
+
+    static func persons(of deployment: Deployment) -> [Principal] {
+        personalDuties.compactMap { duty in
+            deployment.persons[duty].map { Principal(name: $0, duties: [duty.rawValue]) }
+        }
+    }
+
+    /// Returns `admin` and the services.
+    static func builtIn(of deployment: Deployment) -> [Principal] {
         var all: [Principal] = [
             Principal(name: AccessRules.firstPrincipal),
             Principal(name: prometheus, duties: [Duty.monitor.rawValue]),

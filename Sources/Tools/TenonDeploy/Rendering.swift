@@ -46,7 +46,9 @@ package struct Rendering {
         }
 
         if !folder.authority.exists, note("ca") { try folder.authority.create(at: time) }
-        for client in Principal.all(of: deployment) { try issue(client) }
+        for client in Principal.builtIn(of: deployment) + Principal.persons(of: deployment) {
+            try issue(client)
+        }
         for node in deployment.nodes { try writeSecrets(of: node) }
         // The history follows the keys, so that it never names a key that was not written.
         try write("history.json", history.json.fileText)

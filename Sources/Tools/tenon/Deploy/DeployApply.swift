@@ -2,9 +2,7 @@ import ArgumentParser
 import Foundation
 import TenonAuthority
 import TenonClient
-import TenonCore
 import TenonDeploy
-import TenonOperations
 import TenonSecurity
 import TenonTerminal
 import TenonText
@@ -17,7 +15,7 @@ struct DeployApply: AsyncParsableCommand {
         discussion: """
             The command invites new nodes, enables encryption, creates the recovery key, creates \
             and alters keyspaces, and gives the services their roles. It drops no keyspace. The \
-            Ansible role calls it for you. It takes the addresses and the certificates of admin \
+            Ansible role calls it for you. It takes the addresses and the certificates \
             from the folder, unless you give --endpoints or --certs.
 
             The exit code is 1 if invited nodes must be started first, or if the file lacks a \
@@ -61,20 +59,25 @@ struct DeployApply: AsyncParsableCommand {
             // The shell's variables may name another cluster.
             var connection = connection
             connection.endpoints = connection.endpoints ?? deployment.operatorEndpoints
-            connection.certs =
-                connection.certs ?? folder.certificates(ofClient: AccessRules.firstPrincipal).path
-            try await connection.withClient { client in
-                let cluster = try await describe(client, for: folder)
-                let plan = try Convergence(deployment, in: folder, cluster, consent)
-                for command in dryRun ? [] : plan.commands { try run(command, connection, folder) }
-                var steps: [String] = []
-                if !dryRun, let kubectl = KubectlSteps(deployment, in: folder) {
+            let keys = DutyConnections(connection, deployment, folder)
+            let (cluster, isGranted) = try await keys.describe(
+                within: wait?.duration ?? .seconds(120))
+            let plan = try Convergence(deployment, in: folder, cluster, consent)
+            for command in dryRun ? [] : plan.commands {
+                let isFirstGrant = !isGranted && command.starts(with: ["access", "grant"])
+                try run(
+                    command, isFirstGrant ? keys.admin : keys[Convergence.duty(for: command)],
+                    folder)
+            }
+            var steps: [String] = []
+            if !dryRun, let kubectl = KubectlSteps(deployment, in: folder) {
+                try await keys[.operator].withClient { client in
                     let members = try await client.describeAtLeader().nodes.map(\.name)
                     steps = try kubectl.follow(plan, members: members)
-                    if steps.isEmpty, !json { print("note: \(kubectl.reminder)") }
                 }
-                try conclude(plan, folder, next: steps)
+                if steps.isEmpty, !json { print("note: \(kubectl.reminder)") }
             }
+            try conclude(plan, folder, next: steps)
         }
     }
 
@@ -84,20 +87,6 @@ struct DeployApply: AsyncParsableCommand {
             remove, replace, forRestore
         )
         return consent
-    }
-
-    /// Waits for the cluster, which may just be starting.
-    private func describe(_ client: TenonClient, for folder: DeploymentFolder) async throws
-        -> Convergence.Cluster
-    {
-        let (access, directory) = try await Polling.retrying(
-            within: wait?.duration ?? .seconds(120),
-            after: { ($0 as? TenonError)?.kind == .unavailable },
-            { (try await client.accessReport(), try await client.describeAtLeader()) })
-        try folder.bind(toCluster: "\(directory.cluster)")
-        let silent = try await StatusReport(asking: client).nodes.filter { $0.status == nil }
-        return Convergence.Cluster(
-            directory, access.rules, silent: Set(silent.map(\.node.id)), at: access.time)
     }
 
     /// Runs a command of this program. Its output goes to standard error, as progress.

@@ -22,6 +22,7 @@ tenon_prometheus_listen: 127.0.0.1:9099
 
 # The absolute path of the folder of `tenon deploy render`.
 tenon_dir: "{{ inventory_dir }}"
-# The program on your own machine, and its certificates with the roles operator and security.
+# The program on your own machine, and its certificates with the role operator.
 tenon_program: tenon
-tenon_certs: "{{ tenon_dir }}/ca/admin"
+tenon_operator: admin
+tenon_certs: "{{ tenon_dir }}/ca/{{ tenon_operator }}"

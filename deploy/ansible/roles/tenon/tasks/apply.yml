@@ -6,7 +6,6 @@
   ansible.builtin.command:
     argv: >-
       {{ [tenon_program, 'deploy', 'apply', tenon_dir, '--json']
-         + ['--certs=' ~ tenon_environment.TENON_CERTS]
          + tenon_removals | map('regex_replace', '^', '--remove=') | list
          + tenon_successors | map('regex_replace', '^', '--replace=') | list
          + ['--for-restore'] * (tenon_for_restore | bool) }}
