@@ -42,16 +42,22 @@ extension StateMachine {
     package func encodeNewest(
         _ key: Bytes, for id: RequestID, blocks: PinnedBlocks, to writer: inout ByteWriter
     ) -> Bool {
-        if bounds.contains(key), let entry = store.newestUnflushed(.user(key)) {
+        guard bounds.contains(key) else { return false }
+        let (store, key) = (store, StoreKey.user(key))
+        if let entry = store.newestUnflushed(key) {
             writer.identifier(id)
             entry.encode(to: &writer)
             return true
         }
-        guard case .ready(.success(let found)) = get(key, at: nil, blocks: blocks) else {
+        var search = TableSearch()
+        guard case .ready(let found) = store.newestInTables(key, &search, blocks: blocks) else {
             return false
         }
         writer.identifier(id)
-        found.value.encode(to: &writer)
+        let value = found.flatMap { found in
+            found.bytes.map { StoredValue(bytes: $0, version: found.version) }
+        }
+        value.encode(to: &writer)
         return true
     }
 
