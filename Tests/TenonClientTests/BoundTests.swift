@@ -68,4 +68,23 @@ import Testing
         var random = SeededGenerator(seed: 1)
         #expect(policy.pause(after: 40, &random) <= long)
     }
+
+    @Test func `only a lifetime from a millisecond to a hundred years is sent`() async throws {
+        let cluster = try await FakeCluster(nodes: 1)
+        try await withTenonClient(endpoints: cluster.endpoints, configuration: .patient) { tenon in
+            let keys = tenon.keyspace("default")
+            let longest = Duration.milliseconds(Limits.lifetimeMax.wholeMilliseconds)
+            for lifetime in [.zero, .microseconds(999), longest + .milliseconds(1)] {
+                let error = await #expect(throws: TenonError.self) {
+                    try await keys.put("a", "1", expiresIn: lifetime)
+                }
+                #expect(error?.kind == .invalid)
+            }
+            #expect(cluster.state.withLock { $0.requests } == 0)
+            for lifetime in [.milliseconds(1), longest] {
+                try await keys.put("a", "1", expiresIn: lifetime)
+            }
+        }
+        try await cluster.stop()
+    }
 }

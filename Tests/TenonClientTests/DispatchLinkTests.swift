@@ -254,4 +254,36 @@ import Testing
         }
         #expect(stage.sent.contains { $0.id == id && $0.link != 0 })
     }
+
+    @Test(arguments: [(false, 1, true), (true, 1, false), (true, 2, true)])
+    func `A link ends its pause on demand, unless its last connection was welcomed`(
+        wasWelcomed: Bool, failures: Int, endsPause: Bool
+    ) throws {
+        var link = Link(endpoint: try Endpoint("10.0.0.1:1").address)
+        if wasWelcomed {
+            let welcome = ServerWelcome(
+                version: ProtocolRange.current.newest, cluster: ClusterID(high: 9, low: 9),
+                node: NodeID(1), epoch: .first, clusterTime: .zero)
+            link.welcomed(welcome, at: .zero)
+        }
+        let pauses = PausePolicy(shortest: .seconds(1), longest: .seconds(1))
+        var random = SeededGenerator(seed: 1)
+        for _ in 0..<failures { link.failed("reset", at: .zero, pausing: pauses, &random) }
+        #expect(!link.isUsable(at: .zero))
+        link.endPause()
+        #expect(link.isUsable(at: .zero) == endsPause)
+    }
+
+    @Test(arguments: [0, 1])
+    func `An upload excuses silence only while bytes before the ping are left`(left: Int) {
+        let (bound, pingBytes) = (TimeSpan.milliseconds(200), 20)
+        var watch = SilenceWatch()
+        watch.wrote(bytes: 1_000)
+        watch.pinged(at: .zero)
+        watch.wrote(bytes: pingBytes)
+        for bytes in [500, left] { watch.holds(bytes: bytes + pingBytes, at: .zero) }
+        let reaction = watch.check(
+            owesAnswers: true, mayHaveProxy: false, boundMin: bound, at: .zero + bound)
+        #expect(reaction == (left == 0 ? .suspect : .none))
+    }
 }

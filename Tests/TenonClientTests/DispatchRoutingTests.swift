@@ -125,6 +125,27 @@ import Testing
         #expect(stage.error(of: id)?.kind == .invalid)
     }
 
+    @Test func `A node gets to deny a keyspace that the directory may hide`() throws {
+        var directory = Stage.directory()
+        (directory.isClipped, directory.logic) = (true, ClusterLogic(.combining))
+        var stage = try Stage()
+        try stage.settle()
+        let id = stage.submit(.ask(.get(key: "a", at: nil)), .key(keyspace: "other", "a"))
+        for _ in 0..<Dispatch.directoriesToCheck {
+            try stage.answer(try #require(stage.sent.first), .directory(directory))
+        }
+        let question = try #require(stage.sent.first)
+        #expect(HiddenKeyspace.name(in: question.request) == "other")
+        try stage.answer(question, .refusal(Refusal(.denied, HiddenKeyspace.denial(of: "other"))))
+        #expect(stage.error(of: id)?.kind == .denied)
+    }
+
+    @Test func `A tablet does not hold its upper bound, even if no tablet follows`() {
+        let tablets = [Stage.directory().tablets[0]]
+        let keys: [Bytes] = ["l", "m", "n"]
+        #expect(keys.map { tablets.index(in: .default, holding: $0) } == [0, nil, nil])
+    }
+
     /// One of the other nodes is down, so the client has to pass over its link.
     @Test(arguments: 0..<3)
     func `A new keyspace is found although one node has an old directory`(down: Int) throws {
