@@ -208,4 +208,36 @@ func withKeys(_ body: (Keyspace) async throws -> Void) async throws {
             #expect(event?.changes == [] && event?.position != watch.start)
         }
     }
+
+    @Test func `a watch reports no progress before its interval has passed`() async throws {
+        try await withMemoryTenon { tenon, cluster in
+            let keys = tenon.keyspace("default")
+            let watch = try await keys.watch(prefix: "order/").withProgress(every: .seconds(86_400))
+            var events = watch.makeAsyncIterator()
+            try await keys.put("other", "1")
+            let clock = Task {
+                while !Task.isCancelled { try await cluster.advanceTime(by: .seconds(6)) }
+            }
+            defer { clock.cancel() }
+            while events.position == watch.start { try await events.receive() }
+            clock.cancel()
+            _ = await clock.result
+            try await keys.put("order/1", "1")
+            #expect(try await events.next()?.changes == [.put(key: "order/1", value: "1")])
+        }
+    }
+
+    @Test func `the shortest lease of a lock is a second`() async throws {
+        try await withKeys { keys in
+            try await keys.put("lock", "another holder")
+            for (lease, kind) in [(999, TenonError.Kind.invalid), (1_000, .conflict)] {
+                let error = await failure {
+                    try await keys.withLock(
+                        "lock", lease: .milliseconds(lease), waitingAtMost: .zero
+                    ) { _ in }
+                }
+                #expect(error?.kind == kind)
+            }
+        }
+    }
 }

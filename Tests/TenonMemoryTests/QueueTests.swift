@@ -16,8 +16,10 @@ import Testing
     /// Consumes in the background, and returns the first `count` reports of the handlers.
     func reports<Report: Sendable>(
         _ count: Int, of keys: Keyspace, consumers: Int = 1, lease: Duration = .seconds(600),
+        attemptsMax: Int = 2,
         _ handler: @escaping @Sendable (TenonQueue<Int>.Job, (Report) -> Void) async throws -> Void
     ) async -> [Report] {
+        let queue = TenonQueue<Int>(queue.name, attemptsMax: attemptsMax, retryPause: .zero)
         let (stream, sink) = AsyncStream.makeStream(of: Report.self)
         return await withTaskGroup { group in
             for _ in 0..<consumers {
@@ -95,6 +97,15 @@ import Testing
                 report(job)
             }
             #expect(jobs.map(\.attempt) == [2] && jobs.map(\.id) == abandoned.map(\.id))
+        }
+    }
+
+    @Test func `a queue needs one attempt, and no more`() async throws {
+        try await withKeys { keys in
+            try await fill(keys, with: 7..<8)
+            let never = TenonQueue<Int>(queue.name, attemptsMax: 0)
+            #expect(await failure { try await keys.consume(never) { _ in } }?.kind == .invalid)
+            #expect(await reports(1, of: keys, attemptsMax: 1) { $1($0.message) } == [7])
         }
     }
 }
