@@ -1,4 +1,5 @@
 import TenonCore
+import TenonPlacement
 import TenonWire
 import Testing
 
@@ -253,5 +254,67 @@ import Testing
         #expect(plans(at: 100, areElectionsWaiting: false))
         #expect((101...120).filter { plans(at: $0, areElectionsWaiting: true) } == [110, 120])
         #expect(plans(at: 121, areElectionsWaiting: false))
+    }
+
+    @Test func `a repeated report is no reason for a round while a node leaves`() throws {
+        var records = DirectoryRecords()
+        records.take(try records.state.change(for: .remove(node: "n4", replacement: nil)))
+        var controller = DirectoryController()
+        controller.read(try records.state, through: .zero)
+        let report = try #require(controller.state.tablet(Self.whole))
+        let news = [5, 5, 6].map { (version: UInt64) in
+            _ = controller.beginRound(isAlive: { _ in true }, now: .zero)
+            controller.take(report, knowing: Timestamp(version))
+            return controller.hasNews
+        }
+        #expect(news == [true, false, true])
+    }
+
+    /// Writes the first records of a cluster with this number of data tablets.
+    private func found(tablets: Int) throws -> (DirectoryController, transactions: [Transaction]) {
+        let founding = InitialDirectory.content(
+            try DirectoryRecords().state.directory.nodes, count: tablets)
+        var (records, controller) = (DirectoryRecords.empty, DirectoryController())
+        var transactions: [Transaction] = []
+        while controller.state.numbers == nil, transactions.count < 10 {
+            let change = controller.foundingChange(founding)
+            transactions.append(change.transaction)
+            records.take(change)
+            controller.read(try records.state, through: .zero)
+        }
+        return (controller, transactions)
+    }
+
+    @Test func `founders write many tablets in transactions that nodes accept`() throws {
+        let count = Limits.transactionOperationsMax / 2
+        let (controller, transactions) = try found(tablets: count)
+        #expect(transactions.allSatisfy { $0.operationCount <= Limits.transactionOperationsMax })
+        #expect(controller.state.directory.tablets(of: .default).count == count)
+        #expect(controller.state.numbers != nil)
+    }
+
+    @Test func `a split by size needs a key inside the tablet`() throws {
+        var (controller, _) = try found(tablets: 2)
+        let upper = try #require(controller.state.tablet(Self.whole)?.upper)
+        let keys: [Bytes] = ["", upper, "z", "A"]
+        let arePlanned = keys.map { key in
+            controller.take(
+                SplitRequest(
+                    tablet: Self.whole, generation: .first, at: key, bytesBelow: 1 << 40,
+                    bytesFrom: 1 << 40))
+            return !controller.sizeSplitChange(now: .zero).isEmpty
+        }
+        #expect(arePlanned == [false, false, false, true])
+    }
+
+    /// A copy of the directory can lag behind, so a tablet with an unused number may be at work.
+    @Test func `a tablet counts as deleted only after its number was used`() throws {
+        var records = DirectoryRecords()
+        #expect(try !records.state.isDeleted(Self.whole))
+        var change = try DirectoryChange(records.state)
+        change.delete(.tablet(Self.whole))
+        records.take(change)
+        let state = try records.state
+        #expect([2, 3, 4].map { state.isDeleted(TabletID($0)) } == [true, false, false])
     }
 }

@@ -8,6 +8,13 @@ struct DirectoryRecords {
     private var values: [Bytes: StoredValue] = [:]
     private var version: UInt64 = 1
 
+    /// The records before the first change of the founders.
+    static var empty: DirectoryRecords {
+        var records = DirectoryRecords()
+        records.values = [:]
+        return records
+    }
+
     init() {
         let nodes = (1...4).map { number in
             Directory.Node(
