@@ -125,4 +125,29 @@ struct CopysetTests {
         cluster.round()
         #expect(cluster.tablets.count { !$0.newcomers.isEmpty } == Placement.concurrentMovesMax)
     }
+
+    @Test func `a round begins at most 128 changes, even if they need no copy`() throws {
+        var cluster = try PlannedCluster(unnamed(10))
+        for number in 0..<150 { cluster.add(on: (0..<5).map { (number + $0) % 10 }) }
+        cluster.round()
+        #expect(cluster.tablets.count { !$0.target.isEmpty } == 128)
+    }
+
+    @Test(arguments: [1, 2])
+    func `a cluster too small for copysets moves a tablet only twice for balance`(earlier: Int)
+        throws
+    {
+        var cluster = try PlannedCluster(unnamed(Copysets.nodesMin - 1))
+        for _ in 0..<20 { cluster.add(on: [0, 1, 2]) }
+        var history = MoveHistory()
+        for tablet in cluster.tablets {
+            for _ in 0..<earlier { _ = history.beginBalanceMove(of: tablet.id, now: .zero) }
+        }
+        var placement = Placement(nodes: cluster.nodes, tablets: cluster.tablets)
+        placement.keepsCopysets = true
+        let moves = placement.steps(&history, now: .zero).contains {
+            if case .retarget = $0 { true } else { false }
+        }
+        #expect(moves == (earlier < 2))
+    }
 }
