@@ -16,4 +16,18 @@ import Testing
             #expect(request.reads == Set(reads).subtracting(writes).sorted())
         }
     }
+
+    @Test func `each deleted range is locked, whatever the order of the steps`() {
+        let steps: [Operation] = [
+            .deleteRange(from: "x", to: "z"), .deleteRange(from: "a", to: "m"),
+            .deleteRange(from: "b", to: "c"),
+        ]
+        let request = LockRequest(.transaction(Transaction(conditions: [], then: steps)))
+        #expect(
+            request.ranges == [
+                KeyInterval(lower: "a", upper: "m"), KeyInterval(lower: "x", upper: "z"),
+            ])
+        let keys: [Bytes] = ["a", "d", "m", "y", "z"]
+        #expect(keys.filter { request.rangesExclude($0, in: .read) } == ["a", "d", "y"])
+    }
 }

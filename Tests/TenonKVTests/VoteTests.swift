@@ -114,6 +114,22 @@ extension Outcome {
         #expect(tablet.state.events.isEmpty && tablet.state.transactionCounts == (1, 0))
     }
 
+    @Test(arguments: [false, true])
+    func `a transaction that outlasts its session gets no second vote`(isCommitted: Bool) throws {
+        let tablet = try TabletHarness()
+        let vote = try tablet.prepare(1, .put("a", "1"))
+        if isCommitted { try tablet.commit(1, vote) }
+        tablet.wallMilliseconds += 3_600_000
+        #expect(try tablet.prepare(1, .put("a", "1")) == .sessionExpired)
+        let prepare = Prepare(
+            age: Timestamp(1), participants: TabletHarness.participants,
+            part: Transaction(conditions: [], then: [.put("b", "2")]), places: [0])
+        let again = Command(
+            operation: .step(.prepare(prepare)), session: .of(1, firstIssue: tablet.nextVersion))
+        #expect(try tablet.apply([again]) == [.notRun(.locked)])
+        #expect(tablet.state.transactionCounts == (isCommitted ? (0, 1) : (1, 0)))
+    }
+
     @Test func `open transactions and commits survive a flush and a restart`() throws {
         let tablet = try TabletHarness()
         let open = try tablet.prepare(1, .putExpiring(key: "a", value: "1", lifetime: .seconds(1)))
