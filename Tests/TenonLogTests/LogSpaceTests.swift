@@ -119,6 +119,13 @@ import Testing
         #expect(log.status.oldestSegmentTablets == [TabletID(1)])
     }
 
+    @Test func `names no tablet to trim while a single segment has free space`() throws {
+        let log = try openLog(try makeDisk()).log
+        try log.append([entries(1, 1...1)])
+        #expect(log.status.segmentsUsed == 1)
+        #expect(log.status.oldestSegmentTablets.isEmpty)
+    }
+
     @Test func `is full when the disk is, with nothing lost, and goes on when it is not`() throws {
         let disk = try makeDisk()
         let log = try openLog(disk).log
