@@ -81,6 +81,15 @@ import Testing
         #expect(points.since(applied: end) == Instant(nanoseconds: end.rawValue))
     }
 
+    @Test func `at the bound, a new point replaces the newest point`() {
+        var points = ClosedPoints()
+        let bound = UInt64(ClosedPoints.countMax)
+        for number in 1...bound + 1 {
+            points.note(LogIndex(number), since: Instant(nanoseconds: number), applied: .zero)
+        }
+        #expect(points.since(applied: LogIndex(bound)) == Instant(nanoseconds: bound - 1))
+    }
+
     @Test func `an answer to an earlier life of the replica is dropped`() throws {
         var (group, last) = try leading()
         let question = group[2].closedQuestion

@@ -144,4 +144,22 @@ import Testing
         }
         #expect(rounds == 0)
     }
+
+    @Test func `reads renew the lease of a distant idle group once in each interval`() {
+        var group = leading()
+        var trips = RoundTrips()
+        trips.add(.milliseconds(150), to: NodeID(2))
+        group[1].note(trips)
+        group[1].rest()
+        func messagesOfRead() -> Int {
+            read(7, at: 1, &group)
+            let ready = group[1].takeReady()
+            #expect(ready.confirmedReads.map(\.token) == [7])
+            return ready.messages.count
+        }
+        #expect(messagesOfRead() == 0)
+        group.advance(by: .milliseconds(50))
+        #expect(messagesOfRead() == 2)
+        #expect(messagesOfRead() == 0)
+    }
 }

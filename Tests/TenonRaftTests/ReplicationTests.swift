@@ -273,4 +273,29 @@ import Testing
         #expect(progress.match == 5)
         #expect(progress.next == 6)
     }
+
+    @Test func `a repeated acknowledgement lets no second append into a relay`() throws {
+        var group = TestGroup(3)
+        group.elect(1)
+        group[1].noteRelays { $0 == NodeID(2) }
+        let first = try group.propose("a", at: 1)
+        group.settle()
+        func appendsToRelay() -> Int {
+            group.collect()
+            return exchange(&group.network, with: []).count {
+                if case .append = $0.body { $0.to == 2 } else { false }
+            }
+        }
+        func acknowledge(_ index: LogIndex) {
+            let term = group[1].term
+            group.deliver(group.message(.appendAccepted(match: index), from: 2, to: 1, term: term))
+        }
+        let second = try group.propose("b", at: 1)
+        #expect(appendsToRelay() == 1)
+        acknowledge(first)
+        _ = try group.propose("c", at: 1)
+        #expect(appendsToRelay() == 0)
+        acknowledge(second)
+        #expect(appendsToRelay() == 1)
+    }
 }
