@@ -95,4 +95,16 @@ struct ForeignBytesTests {
             return
         }
     }
+
+    @Test func `the properties of a table need a range of at least one key`() throws {
+        var properties = TableProperties()
+        (properties.lower, properties.upper) = ([1, 5], [1, 5, 0])
+        #expect(try TableProperties(properties.content) == properties)
+        for upper: [UInt8] in [[1, 5], [1, 4]] {
+            properties.upper = upper
+            #expect(throws: DecodingError.malformed("an empty key range")) {
+                try TableProperties(properties.content)
+            }
+        }
+    }
 }

@@ -189,6 +189,22 @@ struct GarbageTests {
         #expect(try stepsOfScan() == 0)
     }
 
+    @Test func `a scan counts no garbage under a range deletion above the floor`() throws {
+        let aging = try AgingStore()
+        try aging.put(0..<10)
+        aging.store.raiseHistoryFloor(to: aging.now)
+        try aging.deleteRange(0..<10)
+        func garbageOfScan() -> Int {
+            var scan = PageScan(
+                StoreRange(from: .user("")), at: .newest, of: aging.store, blocks: PinnedBlocks())
+            _ = scan.runForward()
+            return scan.skipped.count
+        }
+        #expect(garbageOfScan() == 0)
+        aging.store.raiseHistoryFloor(to: aging.now)
+        #expect(garbageOfScan() == 10)
+    }
+
     @Test func `constant deletes and flushes do not keep purges from their turn`() throws {
         let aging = try AgingStore(levelZeroTables: 20)
         try aging.put(all)

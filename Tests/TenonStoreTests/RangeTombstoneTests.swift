@@ -145,4 +145,13 @@ struct RangeTombstoneTests {
         #expect(large.memory <= 11 * small.memory && large.disk <= 11 * small.disk)
         #expect(large.memory < 500 * 2_000)
     }
+
+    @Test func `a deletion keeps no copy of the open end`() {
+        // The capacity tells the two buffers apart.
+        var copy = RangeDeletion.openEnd
+        copy.reserveCapacity(2 * copy.capacity)
+        let deletion = RangeDeletion(lower: key(1), upper: copy, version: Timestamp(1))
+        let capacities = RangeTombstones([deletion]).deletions.map(\.upper.capacity)
+        #expect(capacities == [RangeDeletion.openEnd.capacity])
+    }
 }
