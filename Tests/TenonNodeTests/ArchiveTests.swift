@@ -1,10 +1,12 @@
 import TenonCore
+import TenonRaft
 import TenonStore
 import TenonWire
 import Testing
 
 @testable import TenonNode
 @testable import TenonNodeBase
+@testable import TenonReplica
 @testable import TenonSimulator
 
 /// A node that was away gets the entries that it has missed, from the disk (Rule C17).
@@ -142,6 +144,31 @@ struct ArchiveTests {
             throw BrokenPromise(promise: "no file is plain")
         }
         #expect(stage.cluster.host(stage.leader).node?.encryptionStatus?.work == "")
+    }
+
+    @Test func `no entry is archived under the earlier key, even before the next upkeep`() throws {
+        let stage = try Stage()
+        let node = try #require(stage.cluster.host(stage.leader).node)
+        stage.cluster.client.start(
+            .direct(.key(.enable(.aes256GCM))), tablet: .directory, within: .seconds(5)
+        ) { _ in }
+        let archive = node.snapshots.archive
+        let hasNewKey = stage.cluster.run(within: .seconds(10)) { archive.currentFolder == nil }
+        try #require(hasNewKey)
+        let tablet = try #require(node.tablets.peek(TabletID(2)))
+        let base = tablet.raft.basePosition
+        let entry = Entry(index: base.index.next, term: base.term, kind: .commands, payload: [1])
+        archive.take(Raft.Stretch(previous: base, entries: [entry]), of: tablet)
+        let bytes = archive.bytes
+        #expect(bytes == 0)
+    }
+
+    @Test func `a full file takes no further run`() {
+        let entries = [Entry(index: LogIndex(1), term: Term(1), kind: .commands, payload: [1])]
+        let runBytes = ArchivedRun.bytes(of: entries, isEncrypted: false)
+        var files = ArchiveFiles(in: "/node", fileBytesMax: 2 * runBytes)
+        let runs = (2...4).map { files.add(entries, after: .zero, of: TabletID($0), nil) }
+        #expect(runs.map(\.file) == [1, 1, 2])
     }
 
     #if PLANTED_FAULTS

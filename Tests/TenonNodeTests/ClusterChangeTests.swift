@@ -400,6 +400,24 @@ struct ClusterChanges {
         #expect(node.members.targets.isEmpty, "it would be in the way of splits")
     }
 
+    @Test func `a follower drops a target, and does not follow it as a later leader`() throws {
+        let cluster = formed(3, spares: 0)
+        let follower = try #require(cluster.leader()) % 3 + 1
+        let node = try #require(cluster.host(follower).node)
+        let members = try #require(node.tablets.peek(TabletID(2))).raft.membership.incoming
+        let own = members.filter { $0.node == node.id }
+        node.router.handle(
+            .setMembers(TabletID(2), target: own, learners: [], .majority), from: node.id,
+            now: cluster.now)
+        cluster.run(for: .milliseconds(300))
+        let targets = node.members.targets.count
+        #expect(targets == 0)
+        _ = cluster.call(.transferLeadership(to: node.id))
+        cluster.run(for: .milliseconds(300))
+        let nodes = voters(of: TabletID(2), cluster)
+        #expect(nodes.count == 3)
+    }
+
     @Test func `where founders stand is written down, and anew when they are started elsewhere`()
         throws
     {

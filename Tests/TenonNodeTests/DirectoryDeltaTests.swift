@@ -1,13 +1,14 @@
 import TenonCore
 import TenonDirectory
 import TenonLog
-import TenonSimulator
 import TenonStore
 import TenonWire
 import Testing
 
 @testable import TenonNode
 @testable import TenonNodeBase
+@testable import TenonReplica
+@testable import TenonSimulator
 
 /// The work of nodes for changes of the directory (Rule D4), and orders that come at the same time.
 @Suite struct DirectoryDeltaTests {
@@ -136,5 +137,51 @@ import Testing
             [(revocation, admin), (retain(hours: 3), olga)], to: cluster,
             spacing: .microseconds(900))
         #expect(isCommitted(results[0]) && results[1]?.isDenied == true)
+    }
+
+    @Test func `the leader announces the directory twice a second, and a change at once`() {
+        var directory = Directory(nodes: [], keyspaces: [], tablets: [])
+        let view = ClusterView(
+            directory, of: NodeID(1), NodeConfiguration(name: "n1", members: []),
+            abandonedTablets: [])
+        func isDue(at milliseconds: Int) -> Bool {
+            view.isAnnouncementDue(now: .zero + .milliseconds(milliseconds))
+        }
+        #expect([0, 499, 500, 501].map(isDue) == [true, false, true, false])
+        directory.version = Timestamp(1)
+        let isNewer = view.update(directory)
+        #expect(isNewer && [502, 503].map(isDue) == [true, false])
+    }
+
+    @Test func `a scan ends with its replica, so that the node reads a later replica`() throws {
+        var options = ClusterOptions(seed: 1)
+        options.spareCount = 1
+        let cluster = SimulatedCluster(options)
+        try #require(cluster.form() && cluster.join(4) == nil)
+        cluster.run(for: .seconds(2))
+        let spare = try #require((1...4).first { cluster.status($0, .directory) == nil })
+        let own = try #require((1...4).last { $0 != spare && $0 != cluster.leader(of: .directory) })
+        cluster.host(own).node?.tablets.prepare(.directory)?.wantFlush()
+        cluster.run(for: .seconds(1))
+        cluster.crash(own)
+        cluster.host(own).disk.hasWarmPages = false
+        cluster.start(own)
+        // The scan gets its first block only after its replica has left the node.
+        let loadedAt = cluster.now + .seconds(5)
+        cluster.host(own).process?.laneFree[.read] = loadedAt
+        let node = try #require(cluster.host(own).node)
+        try #require(
+            cluster.direct(.moveReplica(.directory, from: "n\(own)", to: "n\(spare)")) == nil)
+        cluster.run(for: loadedAt.since(cluster.now))
+        let hasLeft = node.tablets.peek(.directory) == nil
+        try #require(hasLeft)
+
+        try #require(
+            cluster.direct(.moveReplica(.directory, from: "n\(spare)", to: "n\(own)")) == nil)
+        let isRead = cluster.run(within: .seconds(10), every: .milliseconds(50)) {
+            guard let replica = node.tablets.peek(.directory) else { return false }
+            return replica.lastWrite > .zero && node.directory.isRead(replica)
+        }
+        #expect(isRead)
     }
 }

@@ -56,6 +56,15 @@ import Testing
         #expect(bodies.count == 2 && bodies.map(\.count).reduce(0, +) < 1_000)
     }
 
+    @Test(arguments: [0, 1])
+    func `a message that is handed back leaves only the earlier messages`(earlier: Int) {
+        var outbox = PeerOutbox()
+        for _ in 0..<earlier { _ = outbox.append(put(10)) }
+        let (bytes, long) = (outbox.bytes, outbox.append(put(2_000), ifAtMost: 1_000))
+        let bodies = messages(in: &outbox)
+        #expect(long != nil && bodies.count == earlier && bodies.joined().count == bytes)
+    }
+
     /// Two data tablets that one node leads, with the limits that a server has by default.
     private func formed() throws -> (cluster: SimulatedCluster, leader: Int) {
         var options = ClusterOptions(seed: 1)

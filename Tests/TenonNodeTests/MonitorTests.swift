@@ -121,6 +121,24 @@ import Testing
         #expect(digests[0] == digests[2] && digests[0] != digests[1])
     }
 
+    @Test(arguments: [false, true])
+    func `nodes hide a key behind the same digest only if they share a secret`(isSecured: Bool)
+        throws
+    {
+        let cluster = isSecured ? try SimulatedCluster.secured() : self.cluster
+        cluster.run(for: .seconds(1))
+        let digests = try (1...2).map { node in
+            _ = cluster.call(.transferLeadership(to: cluster.host(node).nodeID))
+            cluster.run(for: .milliseconds(100))
+            for host in cluster.hosts { host.diskStallsUntil = cluster.now + .milliseconds(300) }
+            _ = cluster.put("a", "1")
+            cluster.run(for: .milliseconds(500))
+            let slow = cluster.host(node).slowOperations.last { $0.kind == .put }
+            return try #require(slow).keyDigest
+        }
+        #expect((digests[0] == digests[1]) == isSecured)
+    }
+
     @Test func `a leader whose disk becomes slow predicts its failure and hands over`() throws {
         write(for: .seconds(2))
         write(for: .seconds(8), slow: [leader])

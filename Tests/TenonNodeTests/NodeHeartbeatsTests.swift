@@ -58,4 +58,25 @@ struct NodeHeartbeatsTests {
             #expect(hasCounted == counts && waking.count == woken)
         }
     }
+
+    @Test func `a repeated answer is no new round trip`() {
+        var pulse = PeerPulse()
+        let counts = [10, 400].map { pulse.answered(sentAt: now, now: now + .milliseconds($0)) }
+        #expect(counts == [true, false] && pulse.roundTrip == .milliseconds(10))
+    }
+
+    @Test mutating func `the beginning and the end of a relay are each reported once`() {
+        let silent = NodeID(3)
+        _ = own.setOthers([peer, silent])
+        beat(taking: 1)
+        let heartbeat = NodeHeartbeat(
+            boot: BootNumber(5), peerBoot: BootNumber(1), sentAt: now, set: 0, reaches: [silent])
+        _ = own.answer(heartbeat, from: peer, now: now, waking: &waking)
+        var (changes, relays) = ([Bool](), [NodeID?]())
+        for wait in [0, 1, 600, 601] {
+            changes.append(own.findWays(now: now + .milliseconds(wait), bound: .milliseconds(500)))
+            relays.append(own.via(silent))
+        }
+        #expect(changes == [true, false, true, false] && relays == [peer, peer, nil, nil])
+    }
 }

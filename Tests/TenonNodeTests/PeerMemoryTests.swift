@@ -97,6 +97,19 @@ struct PeerMemoryTests {
         }
     }
 
+    @Test func `an answer about a node counts only if another node gives it`() throws {
+        let (peers, subject) = (try keeper.peers, NodeID(3))
+        var memory = try #require(peers.registry.memory(of: subject))
+        let nonce = memory.nonce
+        (memory.boot, memory.nonce) = (BootNumber(memory.boot.rawValue + 1), nonce &+ 1)
+        let answer = PeerMemoryAnswer(node: subject, nonce: nonce, memory: memory)
+        let isRefuted = [subject, NodeID(1)].map { sender in
+            peers.heard(answer, from: sender, now: cluster.now)
+            return peers.registry.isRefuted(subject)
+        }
+        #expect(isRefuted == [false, true])
+    }
+
     #if PLANTED_FAULTS
         private static func findAll() {
             for (fault, lesson) in [

@@ -199,6 +199,18 @@ import Testing
         #expect(results[0].lastRefusal?.reason == .quotaExceeded && results[1].isAnswered)
     }
 
+    @Test func `a principal beyond its share of the sessions may still reuse a client`() throws {
+        let cluster = try formed { $0.sessions.sessionsMax = 200 }
+        let modest = try cluster.principal("modest", may: .write)
+        let writes = flood(cluster, 100) { write(put("!a"), of: $0, at: cluster.wallTime) }
+        cluster.run(for: .milliseconds(1_200))
+        try #require(isDone(cluster.put("!", as: modest)))
+        cluster.run(for: .seconds(1))
+        try #require(writes.takeTally().refused.last?.refusal.message.contains("share") == true)
+        let answer = try #require(cluster.ask(1, cluster.client.write(put("!"))))
+        #expect(isDone(.answer(answer)), "\(answer)")
+    }
+
     @Test func `waiting watches use neither the window nor the rate`() throws {
         let cluster = try formed()
         try set(.rateMax, 20, cluster)

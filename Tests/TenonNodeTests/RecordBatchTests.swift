@@ -258,4 +258,20 @@ import Testing
         _ = queue.finished(LogResult(failure: nil, status: status, needsSeal: true), now: due)
         #expect(!queue.isFull && !queue.isDiskFull)
     }
+
+    @Test func `only the first refusal of a shortage is reported as new`() throws {
+        let status = try emptyLogStatus()
+        var queue = LogQueue(status: status, hasRecords: true)
+        queue.append([entries(1...1)], completing: [(tablet, .persisted(WriteTicket(1)))])
+        var areFirst: [Bool] = []
+        for _ in 0..<3 {
+            let due = queue.nextDeadline
+            _ = queue.takeWork(now: due)
+            let result = LogResult(failure: .full, status: status, needsSeal: false)
+            if case .full(let isFirst) = queue.finished(result, now: due) {
+                areFirst.append(isFirst)
+            }
+        }
+        #expect(areFirst == [true, false, false])
+    }
 }

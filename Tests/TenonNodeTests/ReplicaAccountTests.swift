@@ -2,6 +2,7 @@ import TenonCore
 import TenonDirectory
 import TenonKV
 import TenonLog
+import TenonRaft
 import TenonSimulator
 import TenonStore
 import TenonWire
@@ -100,6 +101,36 @@ import Testing
         cluster.send(.compact(.default), to: 1)
         cluster.run(for: .seconds(2))
         #expect(node.replicas.opening.cache.bytesMax == 256 << 10 && !warns())
+    }
+
+    @Test func `a flush for memory also frees the entries, before any write must wait`() throws {
+        let (cluster, node) = try single { $0.writeMemoryBytesMax = 1 << 20 }
+        // The memtable and the log each hold a copy: together over three quarters of the bound.
+        fill(cluster, 21, valueBytes: 20_000)
+        cluster.run(for: .seconds(1))
+        let bytes = node.space.writeMemoryBytes
+        #expect(bytes < 200_000)
+    }
+
+    @Test func `a restarted replica loads the blocks of its entries before their turn`() throws {
+        let (cluster, node) = try single()
+        fill(cluster, 10, valueBytes: 5_000)
+        node.tablets.prepare(InitialDirectory.firstTablet)?.wantFlush()
+        cluster.run(for: .seconds(1))
+        for number in 100..<110 {
+            #expect(cluster.put(Bytes("k\(number)"), "", if: .present) != nil)
+        }
+        let term = try #require(node.tablets.peek(InitialDirectory.firstTablet)).term
+        cluster.crash(1)
+        cluster.host(1).disk.hasWarmPages = false
+        cluster.start(1)
+        let tablet = try #require(cluster.host(1).node?.tablets.peek(InitialDirectory.firstTablet))
+        let committed = tablet.raft.commit
+        let isAhead = cluster.run(within: .seconds(2)) {
+            tablet.applying.fetched.element(committed, term) != nil
+                && tablet.appliedIndex.next < committed
+        }
+        #expect(isAhead)
     }
 
     @Test func `scans that pass much garbage are spread over turns`() throws {

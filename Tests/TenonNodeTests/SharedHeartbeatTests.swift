@@ -206,6 +206,26 @@ import Testing
         #expect(try !deposedLeaderReads())
     }
 
+    @Test(arguments: [false, true])
+    func `a follower that ignores its leader neither confirms reads nor rests`(isQuarantined: Bool)
+        throws
+    {
+        let cluster = SimulatedCluster(ClusterOptions(seed: 1))
+        for host in cluster.hosts { host.adjust = { $0.retainedLogBytes = 0 } }
+        try #require(cluster.form() && cluster.put(key, "1") != nil && cluster.awaitEqualReplicas())
+        let (leader, other, _) = try roles(cluster)
+        let follower = try replica(cluster, other)
+        let point = try #require(try replica(cluster, leader).restPoint { _ in true })
+        var output = TabletOutput()
+        if isQuarantined { follower.quarantine("its disk has failed", into: &output) }
+        let confirms = follower.confirms(
+            ReadRound.Group(tablet: first, receiver: follower.replica, term: point.term))
+        let refused = follower.rest(
+            as: QuietGroup(tablet: first, receiver: follower.replica, point: point),
+            under: cluster.host(leader).nodeID, now: cluster.now)
+        #expect(confirms == !isQuarantined && (refused != nil) == isQuarantined)
+    }
+
     @Test func `idle followers notice a leader that steps down`() throws {
         #expect(try followersNoticeResignation())
     }

@@ -1,6 +1,5 @@
 import TenonCore
 import TenonLog
-import TenonStore
 import TenonWire
 import Testing
 
@@ -8,6 +7,7 @@ import Testing
 @testable import TenonNodeBase
 @testable import TenonReplica
 @testable import TenonSimulator
+@testable import TenonStore
 
 /// A snapshot continues after a cut (Rule C11).
 struct SnapshotCutTests {
@@ -111,6 +111,29 @@ struct SnapshotCutTests {
         let stage = try Stage()
         stage.cluster.run(for: OutgoingSnapshot.patienceAfterCut + .seconds(2))
         #expect(stage.cluster.hosts.allSatisfy { $0.node?.snapshots.isEmpty == true })
+    }
+
+    @Test func `a failed load from before a cut blames no file of the repeated chunks`() {
+        let files = ["first", "second"].map {
+            SnapshotFile(name: $0, bytes: 1, checksum: CRC32C([]))
+        }
+        let manifest = SnapshotManifest(
+            files: files, flush: FlushRecord(index: LogIndex(1), term: Term(1), payload: ""))
+        var transfer = OutgoingSnapshot(
+            key: SnapshotKey(tablet: TabletID(2), peer: NodeID(2), transfer: 1),
+            follower: ReplicaID(2), directory: "/", applied: LogIndex(1), now: .zero)
+        transfer.begin(
+            SnapshotReader(fileSystem: SimulatedDisk(seed: 1), directory: "/", manifest: manifest),
+            opening: .begin(manifest), now: .zero)
+        _ = transfer.takeLoad()
+        _ = transfer.didLoad(next: SnapshotPosition(file: 1, offset: 0))
+        _ = transfer.takeLoad()
+        var uncut = transfer
+        transfer.linkDown()
+        _ = transfer.linkUp()
+        _ = transfer.acknowledge(0, now: .zero)
+        let blamed = [uncut.didFailToLoad(), transfer.didFailToLoad()]
+        #expect(blamed == ["second", nil])
     }
 
     @Test func `two snapshots arrive on a slow line`() throws {

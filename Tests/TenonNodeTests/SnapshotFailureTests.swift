@@ -76,6 +76,18 @@ import Testing
         return cluster
     }
 
+    @Test func `a node sends at most two snapshots at a time`() throws {
+        let cluster = try formedWithTwoAbsentNodes()
+        let sender = try #require(cluster.host(1).node)
+        for node in [2, 3] { cluster.start(node) }
+        var most = 0
+        let areSent = cluster.run(within: .seconds(10)) {
+            most = max(most, sender.snapshots.outgoing.transfers.count)
+            return sender.counters.snapshotsSent >= 3
+        }
+        #expect(areSent && most == 2)
+    }
+
     @Test func `transfers to a node behind a relay leave room for other nodes`() throws {
         let cluster = try formedWithTwoAbsentNodes()
         let sender = try #require(cluster.host(1).node)

@@ -105,4 +105,17 @@ import Testing
         }
         #expect(window.freeBytes < LinkWindow.idleBytes + 1_000)
     }
+
+    @Test(arguments: [false, true])
+    func `a line with a queue is busy only if further data waits for it`(isDataWaiting: Bool) {
+        let flow = StreamFlow(nonce: 0, compresses: false)
+        flow.reset(isPaced: true)
+        flow.note(roundTrip: .milliseconds(1))
+        #expect(flow.admits(1_000, from: .other))
+        if isDataWaiting { flow.enqueue("more", from: .other) }
+        let now = Instant.zero + .milliseconds(100)
+        flow.confirm(1_000, sentAt: .zero, now: now)
+        flow.beat(now: now, wallTime: WallTime(milliseconds: 0))
+        #expect(flow.isBusy == isDataWaiting)
+    }
 }

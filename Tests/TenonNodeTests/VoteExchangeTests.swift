@@ -43,6 +43,16 @@ import Testing
         #expect(tablets.sent.count <= 25 * count)
     }
 
+    @Test func `a missing vote is demanded after exactly a second`() throws {
+        var tablets = VotingTablets(2)
+        try tablets.vote(0)
+        try tablets.run(for: .milliseconds(900))
+        #expect(tablets.stages == [.open, .unasked])
+        try tablets.tick()
+        try tablets.deliverAll()
+        #expect(tablets.stages == [.aborted, .declined])
+    }
+
     @Test(arguments: 0..<4)
     func `a no vote frees all locks without a repetition`(declining: Int) throws {
         var tablets = VotingTablets(4)
