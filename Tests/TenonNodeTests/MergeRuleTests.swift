@@ -87,6 +87,51 @@ struct MergeRuleTests {
         try stage.check(values == ["1", "1"], "a committed transaction stays")
     }
 
+    @Test func `digests from before and after a merge are not compared`() throws {
+        let stage = try MergeStage()
+        for key in ["m", "x"] as [Bytes] { try stage.split(at: key) }
+        let prepares = try stage.prepares(
+            of: Self.adding(to: "b", "z"), issuedAt: try stage.put("n", "v"))
+        try stage.orderMerge()
+        try stage.wait("the copy begins", every: .microseconds(100)) { stage.wanted != nil }
+        // This vote stays open, and holds the receiver's closed version, until after the merge.
+        guard case .voted = stage.outcome(of: prepares[0]) else {
+            throw BrokenPromise(promise: "the receiver votes")
+        }
+        let replicas = stage.replicas(of: stage.tablets[0].id)
+        func digest() throws -> Timestamp {
+            try stage.check(stage.ask(stage.tablets[0], .contentDigest) == .done, "it is ordered")
+            stage.cluster.run(for: .milliseconds(5))
+            try stage.wait("the scans end") {
+                !replicas.contains { $0.digests.content.isScanning && $0.problem == nil }
+            }
+            return replicas[0].digests.content.version
+        }
+        let before = try digest()
+        try stage.merge()
+        let machine = replicas[0].machine
+        try stage.check(machine.closedVersion(in: machine.bounds) == before, "the vote is open")
+        stage.cluster.observer = nil
+        let after = try digest()
+        stage.cluster.run(for: .milliseconds(100))
+        try stage.check(replicas.allSatisfy { $0.problem == nil }, "equal copies stay whole")
+        let closed = machine.closedVersion(in: machine.bounds)
+        try stage.check(before < after && after <= closed, "the digest waits for the vote")
+    }
+
+    @Test func `the first version after a split leaves a gap for digests`() throws {
+        let stage = try MergeStage()
+        // Versions that are ahead of the clocks follow each other without gaps.
+        let ahead = try stage.put("a", "v").advanced(by: 400 << 16)
+        let replicas = stage.replicas(of: MergeStage.receiver)
+        for replica in replicas { replica.clock.observe(ahead) }
+        let last = try stage.put("a", "w")
+        try #require(stage.cluster.direct(.splitTablet(MergeStage.receiver, at: "m")) == nil)
+        try stage.wait("the split ends", every: .milliseconds(1)) { stage.tablets.count == 2 }
+        try #require(replicas.allSatisfy { $0.machine.lastVersion == last })
+        #expect(try stage.put("a", "x") == last.advanced(by: 2))
+    }
+
     @Test func `a transaction that waits for a vanished tablet ends`() throws {
         let stage = try MergeStage()
         for key in ["m", "x"] as [Bytes] { try stage.split(at: key) }
@@ -211,6 +256,9 @@ struct MergeRuleTests {
             }
             BrokenPromise.find(.mergeWhileOpen, breaking: "a committed transaction stays") {
                 try `the source ends its open transaction first`()
+            }
+            BrokenPromise.find(.digestPredatesMerge, breaking: "equal copies stay whole") {
+                try `digests from before and after a merge are not compared`()
             }
             BrokenPromise.find(.mergedTabletSilent, breaking: "locks end") {
                 try `a transaction that waits for a vanished tablet ends`()

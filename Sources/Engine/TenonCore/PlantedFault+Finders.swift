@@ -27,7 +27,7 @@
             case .timersIgnoreDistance, .successionByChance: true
             case .mergeKeepsForeignKeys, .frozenTabletServes, .thawedByTimeout,
                 .mergeForgetsSessions, .mergeWhileOpen, .mergedTabletSilent, .scanCrossesSeam,
-                .mergeEndsHistory, .sourceRemovedEarly:
+                .mergeEndsHistory, .sourceRemovedEarly, .digestPredatesMerge:
                 true
             case .batchSkipsRules, .batchSharesOutcome: true
             case .sharedRoundIgnoresTerm, .formerLeaderStaysShared, .absentFollowerStaysShared: true

@@ -444,6 +444,8 @@ package enum PlantedFault: Sendable {
     case fullDiskRefusesTransactions
     /// The history floor passes the digests of a scheduled comparison (Rule S5).
     case comparisonLosesHistory
+    /// Digests from before and after a merge can have the same version (Rule S5).
+    case digestPredatesMerge
     /// All keyspaces get equal shares of a busy node (Rule Q1).
     case weightIgnored
     /// Each node allows a keyspace its whole rate (Rule Q2).

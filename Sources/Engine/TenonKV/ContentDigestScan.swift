@@ -62,3 +62,13 @@ package struct ContentDigestScan: Sendable {
         }
     }
 }
+
+extension StateMachine {
+    /// The version for a digest of the whole tablet that begins now (Rule S5).
+    ///
+    /// It lies below all open transactions, because their commits could come meanwhile. It never
+    /// lies before the last merge, because digests of one version must cover the same keys.
+    package var digestVersion: Timestamp {
+        max(closedVersion(in: bounds), isPlanted(.digestPredatesMerge) ? .zero : merge.lastVersion)
+    }
+}

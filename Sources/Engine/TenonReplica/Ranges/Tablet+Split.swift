@@ -215,6 +215,8 @@ extension Tablet {
         split.proposed = nil
         split.trimBound = committed.index.previous
         digests.content.giveUp()
+        // Digests stay just below open votes, and must not repeat a version of the old key range.
+        clock.observe(machine.lastVersion.next)
         // The store drops the upper keys only after a flush has recorded the new key range. Without
         // this flush, a tablet that gets no more writes would keep these keys forever.
         if !isWitness { storeWork.wantFlush() }

@@ -99,7 +99,7 @@ struct ContentDigest {
     private var scannedVersion = Timestamp.zero
     /// The start of the last scan, and whether the scan pauses between its pages.
     private var start: (at: Instant, isSlow: Bool)?
-    /// The end of the present pause of a slow scan.
+    /// The end of the present pause of the scan.
     private(set) var pauseEnd: Instant?
 
     /// The tagged field of a request for a slow scan: tag 0xC0, without a value.
@@ -108,6 +108,8 @@ struct ContentDigest {
     private static let pause = TimeSpan.milliseconds(25)
     /// The time after which a scan no longer pauses, because it delays the removal of garbage.
     private static let slowTimeMax = TimeSpan.seconds(600)
+    /// The longest wait for open transactions, after which the scan is dropped.
+    private static let transactionWaitMax = TimeSpan.seconds(30)
     /// The time in which `tenon verify` collects the digests.
     private static let collectionTime = TimeSpan.seconds(60)
 
@@ -129,13 +131,11 @@ struct ContentDigest {
         case idle
     }
 
-    /// Starts a scan at `version`, and drops the scan under way.
-    mutating func begin(
-        at version: Timestamp, over machine: StateMachine, isSlow: Bool, now: Instant
-    ) {
+    /// Starts a scan, and drops the scan under way.
+    mutating func begin(over machine: StateMachine, isSlow: Bool, now: Instant) {
         (start, pauseEnd) = ((now, isSlow), nil)
-        scannedVersion = version
-        scan = ContentDigestScan(of: machine, interval: machine.bounds, at: version)
+        scannedVersion = machine.digestVersion
+        scan = ContentDigestScan(of: machine, interval: machine.bounds, at: scannedVersion)
         blocks = PinnedBlocks()
         isWaiting = false
     }
@@ -158,6 +158,9 @@ struct ContentDigest {
     mutating func step(_ machine: StateMachine, now: Instant) -> Step {
         guard var scan, !isWaiting, now >= pauseEnd ?? .zero else { return .idle }
         pauseEnd = nil
+        guard machine.closedVersion(in: machine.bounds) >= scannedVersion else {
+            return awaitTransactions(now: now)
+        }
         switch scan.step(machine, blocks: blocks) {
         case .needs(let read):
             isWaiting = true
@@ -178,5 +181,15 @@ struct ContentDigest {
             giveUp()
             return .idle
         }
+    }
+
+    /// Pauses the scan, because a transaction from before the last merge is still open.
+    private mutating func awaitTransactions(now: Instant) -> Step {
+        if let start, now < start.at + Self.transactionWaitMax {
+            pauseEnd = now + Self.pause
+        } else {
+            giveUp()
+        }
+        return .idle
     }
 }

@@ -152,8 +152,6 @@ extension Tablet {
 
     /// Starts a content digest if `entry` requests one (Rule S5). The request is an upkeep command,
     /// which is always the only command of its entry.
-    ///
-    /// The digest stays below all open transactions, because their commits could come meanwhile.
     private func beginContentDigest(askedBy entry: Entry) {
         do {
             var commands = try CommandBatch(payload: entry.payload).commandReaders()
@@ -162,8 +160,8 @@ extension Tablet {
             let command = try Command(from: &reader)
             guard command.operation == .contentDigest else { return }
             digests.content.begin(
-                at: machine.closedVersion(in: machine.bounds), over: machine,
-                isSlow: command.taggedFields == ContentDigest.slowMark, now: times.lastTurn)
+                over: machine, isSlow: command.taggedFields == ContentDigest.slowMark,
+                now: times.lastTurn)
         } catch {
             preconditionFailure("an entry that was applied cannot be read: \(error)")
         }
