@@ -344,8 +344,8 @@ let tests: [Target] = [
     .testTarget(
         name: "TenonClientTests",
         dependencies: [
-            "TenonClient", "TenonCore", "TenonDispatch", "TenonText", "TenonWire", .coreMetrics,
-            .logging, .nioCore, .nioPosix,
+            "TenonAuthority", "TenonClient", "TenonCore", "TenonDispatch", "TenonSecurity",
+            "TenonText", "TenonWire", .coreMetrics, .logging, .nioCore, .nioPosix,
             .product(
                 name: "InMemoryTracing", package: "swift-distributed-tracing",
                 condition: .when(traits: ["Tracing"])),
