@@ -106,15 +106,15 @@ def main() -> None:
         file.write_text(json.dumps(progress))
 
     rows = (Path(__file__).parent / "harmless.tsv").read_text().splitlines()[1:]
-    harmless, open_count = {row.split("\t")[0] for row in rows}, 0
+    harmless, open_count = {name: why for name, _, why in (row.split("\t") for row in rows)}, 0
     for number, mutant in enumerate(MUTANTS):
         name = mutant["name"]
-        if verdicts.get(name, [""])[0] != "noticed":
+        if name in harmless:
+            verdicts[name] = "harmless", harmless[name]
+        elif verdicts.get(name, [""])[0] != "noticed":
             verdicts[name] = search(number, checks, surveys, progress["passed"].setdefault(name, []))
             file.write_text(json.dumps(progress))
         verdict, evidence = verdicts[name]
-        if verdict == "survived" and name in harmless:
-            verdict = "harmless"
         open_count += verdict == "survived"
         change = " ".join(f"{mutant['original']} -> {mutant['changed']}".split())
         print(f"{verdict:8} {name} {mutant['path']}:{mutant['line']}: {change} ({evidence})")
