@@ -8,11 +8,14 @@ extension [StatusReport.Node] {
     /// lost, and a node that only the client reaches is lost.
     var lost: Set<NodeID> {
         var (rest, largest) = (self, Self())
+        let silent = Set(filter { $0.status == nil }.map(\.node.id))
         while let first = rest.firstIndex(where: { $0.status != nil }) {
             var (part, visited) = ([rest.remove(at: first)], 0)
             while visited < part.count {
                 let member = part[visited]
-                let border = rest.partition { member.hears($0) || $0.hears(member) }
+                let border = rest.partition {
+                    member.hears($0, silent: silent) || $0.hears(member, silent: silent)
+                }
                 part += rest[border...]
                 rest.removeSubrange(border...)
                 visited += 1
@@ -25,12 +28,14 @@ extension [StatusReport.Node] {
 
 extension StatusReport.Node {
     /// Whether this node gets answers from `other`, directly or through a relay (Rule C8).
-    fileprivate func hears(_ other: Self) -> Bool {
+    ///
+    /// A route outlasts its target for a moment. So a relay that is not `silent` speaks for itself.
+    fileprivate func hears(_ other: Self, silent: Set<NodeID>) -> Bool {
         guard let status else { return false }
         guard let peer = status.peers.first(where: { $0.node == other.node.id }) else {
             // The other node has just joined.
             return other.status != nil
         }
-        return (peer.isConnected && peer.isAnswering) || peer.relay != NodeID(0)
+        return (peer.isConnected && peer.isAnswering) || silent.contains(peer.relay)
     }
 }

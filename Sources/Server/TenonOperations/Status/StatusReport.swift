@@ -34,19 +34,20 @@ package struct StatusReport: Sendable {
     /// index.
     private let appliedMax: [TabletID: UInt64]
     private let directory: Directory?
+    /// The time in which nodes notice that a peer has ended.
+    private static let noticeTime = Duration.milliseconds(500)
 
     /// Requests the status of every node in the directory, all at the same time.
     package init(asking client: TenonClient) async throws(TenonError) {
         var directory = try await client.describe()
-        let answers = await client.askEach(directory.nodes) { node throws(TenonError) in
-            try await client.status(of: node.id)
-        }
-        try answers.requireAnyRight()
-        let nodes = zip(directory.nodes, answers).map { node, answer in
-            switch answer {
-            case .success(let status): Node(node: node, status: status, problem: "")
-            case .failure(let error): Node(node: node, status: nil, problem: error.message)
-            }
+        var nodes = try await Self.ask(directory.nodes, client)
+        let lost = nodes.lost
+        // The others may not have noticed yet that a node has just failed.
+        if nodes.contains(where: { $0.status == nil && !lost.contains($0.node.id) }) {
+            try? await Task.sleep(for: Self.noticeTime)
+            let answering = nodes.filter { $0.status != nil }.map(\.node)
+            let again = try await Self.ask(answering, client).filter { $0.status != nil }
+            nodes = nodes.map { old in again.first { $0.node.id == old.node.id } ?? old }
         }
         // A principal without rights to data sees the keyspaces only in the layout.
         if directory.isClipped,
@@ -58,6 +59,21 @@ package struct StatusReport: Sendable {
             directory.isClipped = false
         }
         self.init(nodes, in: directory)
+    }
+
+    private static func ask(_ nodes: [Directory.Node], _ client: TenonClient)
+        async throws(TenonError) -> [Node]
+    {
+        let answers = await client.askEach(nodes) { node throws(TenonError) in
+            try await client.status(of: node.id)
+        }
+        try answers.requireAnyRight()
+        return zip(nodes, answers).map { node, answer in
+            switch answer {
+            case .success(let status): Node(node: node, status: status, problem: "")
+            case .failure(let error): Node(node: node, status: nil, problem: error.message)
+            }
+        }
     }
 
     package init(_ nodes: [Node], in directory: Directory? = nil) {
