@@ -111,6 +111,7 @@ struct MergeRuleTests {
         try stage.merge()
         let machine = replicas[0].machine
         try stage.check(machine.closedVersion(in: machine.bounds) == before, "the vote is open")
+        try stage.check(replicas[0].digests.content.version == .zero, "the old digest is gone")
         stage.cluster.observer = nil
         let after = try digest()
         stage.cluster.run(for: .milliseconds(100))

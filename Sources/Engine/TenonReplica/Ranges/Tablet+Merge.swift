@@ -98,7 +98,8 @@ extension Tablet {
         // The copy of a cancelled merge is garbage only after a flush has recorded the key range.
         guard generation == plan.newGeneration else { return storeWork.wantFlush() }
         reached(.tabletMerged)
-        digests.content.giveUp()
+        // Older programs can report the new keys under the version of the last digest.
+        digests.content.restart()
         history.noteWrite(machine.lastVersion)
         restartWatches()
         refuseMisrouted(into: &output)

@@ -215,8 +215,7 @@ extension Tablet {
         split.proposed = nil
         split.trimBound = committed.index.previous
         digests.content.giveUp()
-        // Digests stay just below open votes, and must not repeat a version of the old key range.
-        clock.observe(machine.lastVersion.next)
+        clock.observe(machine.lastUsedVersion)
         // The store drops the upper keys only after a flush has recorded the new key range. Without
         // this flush, a tablet that gets no more writes would keep these keys forever.
         if !isWitness { storeWork.wantFlush() }
@@ -293,4 +292,12 @@ extension TabletSplit {
             return nil
         }
     }
+}
+
+extension StateMachine {
+    /// The version above which the tablet's clock continues after a split, a start or a snapshot.
+    ///
+    /// A split skips one version: digests stay just below open votes, and must not repeat a version
+    /// of the old key range (Rule S5).
+    var lastUsedVersion: Timestamp { lastSplit == nil ? lastVersion : lastVersion.next }
 }

@@ -108,8 +108,8 @@ struct ContentDigest {
     private static let pause = TimeSpan.milliseconds(25)
     /// The time after which a scan no longer pauses, because it delays the removal of garbage.
     private static let slowTimeMax = TimeSpan.seconds(600)
-    /// The longest wait for open transactions, after which the scan is dropped.
-    private static let transactionWaitMax = TimeSpan.seconds(30)
+    /// The longest wait of a scheduled scan for open transactions. Others wait for ``slowTimeMax``.
+    private static let scheduledWaitMax = TimeSpan.seconds(30)
     /// The time in which `tenon verify` collects the digests.
     private static let collectionTime = TimeSpan.seconds(60)
 
@@ -146,7 +146,7 @@ struct ContentDigest {
         blocks = PinnedBlocks()
     }
 
-    /// Drops the scan and the last digest, because the content of the store was replaced.
+    /// Drops the scan and the last digest, because the store has other content or other keys.
     mutating func restart() { self = ContentDigest() }
 
     mutating func add(_ loaded: LoadedBlocks) {
@@ -185,7 +185,7 @@ struct ContentDigest {
 
     /// Pauses the scan, because a transaction from before the last merge is still open.
     private mutating func awaitTransactions(now: Instant) -> Step {
-        if let start, now < start.at + Self.transactionWaitMax {
+        if let start, now < start.at + (start.isSlow ? Self.scheduledWaitMax : Self.slowTimeMax) {
             pauseEnd = now + Self.pause
         } else {
             giveUp()

@@ -100,7 +100,7 @@ extension Tablet {
             applying.resume()
             quarantine("the snapshot cannot be used: \(error)", into: &output)
         }
-        clock.observe(machine.lastVersion)
+        clock.observe(machine.lastUsedVersion)
         history.noteApplied(machine.lastVersion)
     }
 }

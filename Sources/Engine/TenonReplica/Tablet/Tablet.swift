@@ -89,7 +89,7 @@ package final class Tablet {
         self.raft = raft
         self.store = store
         self.machine = machine
-        clock = HybridClock(last: machine.lastVersion)
+        clock = HybridClock(last: machine.lastUsedVersion)
         applying = ApplyQueue(applied: machine.appliedIndex)
         trimmer = LogTrimmer(
             retainedBytes: configuration.retainedLogBytes / configuration.tabletCount)
