@@ -38,12 +38,14 @@ package struct StatusReport: Sendable {
     private static let noticeTime = Duration.milliseconds(500)
 
     /// Requests the status of every node in the directory, all at the same time.
-    package init(asking client: TenonClient) async throws(TenonError) {
+    ///
+    /// - Parameter awaitsLosses: whether to ask again if only the client misses a node. The other
+    ///   nodes may not have noticed yet that the node has just failed.
+    package init(asking client: TenonClient, awaitsLosses: Bool = true) async throws(TenonError) {
         var directory = try await client.describe()
         var nodes = try await Self.ask(directory.nodes, client)
         let lost = nodes.lost
-        // The others may not have noticed yet that a node has just failed.
-        if nodes.contains(where: { $0.status == nil && !lost.contains($0.node.id) }) {
+        if awaitsLosses, nodes.contains(where: { $0.status == nil && !lost.contains($0.node.id) }) {
             try? await Task.sleep(for: Self.noticeTime)
             let answering = nodes.filter { $0.status != nil }.map(\.node)
             let again = try await Self.ask(answering, client).filter { $0.status != nil }

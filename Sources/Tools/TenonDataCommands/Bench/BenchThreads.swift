@@ -19,7 +19,7 @@ struct BenchThreads: Sendable {
                 others.append(try owners[number % owners.count].sibling(sharingThread: true))
             }
             // A status request connects to all nodes, so the measurement contains no handshake.
-            for client in others { _ = try await StatusReport(asking: client) }
+            for client in others { _ = try await StatusReport(asking: client, awaitsLosses: false) }
             try await body(BenchThreads(plan: plan, clients: [first] + others))
         } catch {
             failure = error

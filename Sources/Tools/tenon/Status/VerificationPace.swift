@@ -27,7 +27,7 @@ actor VerificationPace {
         let task = Task { [earlier = question?.task] in
             _ = await earlier?.result
             question?.isUnsent = false
-            return try await StatusReport(asking: client)
+            return try await StatusReport(asking: client, awaitsLosses: false)
         }
         question = (task, true)
         return try await task.value
