@@ -202,7 +202,7 @@ func withKeys(_ body: (Keyspace) async throws -> Void) async throws {
             let keys = tenon.keyspace("default")
             let watch = try await keys.watch(prefix: "order/").withProgress(every: .zero)
             let version = try await keys.put("other", "1")
-            let clock = Task { while true { try await cluster.advanceTime(by: .seconds(6)) } }
+            let clock = Task { for _ in 0..<5 { try await cluster.advanceTime(by: .seconds(6)) } }
             defer { clock.cancel() }
             let event = try await watch.first { $0.version >= version }
             #expect(event?.changes == [] && event?.position != watch.start)
@@ -215,9 +215,7 @@ func withKeys(_ body: (Keyspace) async throws -> Void) async throws {
             let watch = try await keys.watch(prefix: "order/").withProgress(every: .seconds(86_400))
             var events = watch.makeAsyncIterator()
             try await keys.put("other", "1")
-            let clock = Task {
-                while !Task.isCancelled { try await cluster.advanceTime(by: .seconds(6)) }
-            }
+            let clock = Task { for _ in 0..<5 { try await cluster.advanceTime(by: .seconds(6)) } }
             defer { clock.cancel() }
             while events.position == watch.start { try await events.receive() }
             clock.cancel()
