@@ -76,7 +76,10 @@ class Service(unittest.TestCase):
         self.follow_guide()
         eventually(lambda: self.host("tenon put alice 100"))
 
-        self.assertNotIn("thread priority", self.host("journalctl --unit tenon"))
+        self.assertIn("LimitNICE=24", self.host("systemctl show --property LimitNICE tenon"))
+        # A sandbox can forbid even root to raise this limit.
+        if subprocess.run(["prlimit", "--nice=24", "true"], capture_output=True).returncode == 0:
+            self.assertNotIn("thread priority", self.host("journalctl --unit tenon"))
 
         self.host(
             "cp -r /tenon-ca/admin /etc/tenon-backup; chown -R tenon-backup: /etc/tenon-backup;"
