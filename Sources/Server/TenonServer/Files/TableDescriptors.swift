@@ -1,6 +1,5 @@
 internal import Glibc
 import TenonCore
-import TenonText
 
 /// Bounds the descriptors of open tables. A table that was not read lately loses its descriptor,
 /// and the next read that may wait opens the file again.
