@@ -67,7 +67,8 @@ extension StateMachine {
     /// The version for a digest of the whole tablet that begins now (Rule S5).
     ///
     /// It lies below all open transactions, because their commits could come meanwhile. It never
-    /// lies before the last merge, because digests of one version must cover the same keys.
+    /// lies before the last merge, because digests of one version must cover the same keys. If a
+    /// transaction from before that merge is open, the scan must wait for its end.
     package var digestVersion: Timestamp {
         max(closedVersion(in: bounds), isPlanted(.digestPredatesMerge) ? .zero : merge.lastVersion)
     }

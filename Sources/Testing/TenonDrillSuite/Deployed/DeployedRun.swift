@@ -147,11 +147,12 @@ struct DeployedRun {
         let directory = try await client.describeAtLeader()
         for tablet in plan.shape.tablets(in: directory) where try await !compare(tablet, directory)
         {
-            // A replica may have moved meanwhile.
+            // The tablet may have moved, split or merged meanwhile.
             let newer = try await client.describeAtLeader()
-            if try await compare(newer.tablets.first { $0.id == tablet.id } ?? tablet, newer) {
-                continue
+            let successor = newer.tablets.first {
+                $0.keyspace == tablet.keyspace && $0.keys.contains(tablet.lower)
             }
+            if try await compare(successor ?? tablet, newer) { continue }
             problems.append("the replicas of tablet \(tablet.id) differ")
         }
         report.check("All replicas have the same data", problems)

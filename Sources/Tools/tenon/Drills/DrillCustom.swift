@@ -202,9 +202,9 @@ extension DrillRun {
         try await custom.connection.connecting(custom.drill(of: self)) { drill, client in
             let result = try await withCancellationBySignal(say: drill.application.say) {
                 try await drill.run(on: client) {
-                    try await TabletVerification(
-                        of: $0, in: $1, asking: client, patience: .seconds(60)
-                    ).holds
+                    try await TabletVerification.attempt(
+                        $0, in: $1, client, VerificationPace(asking: client),
+                        patience: .seconds(60))?.holds == true
                 }
             }
             let filing = try DrillFiling(result)
