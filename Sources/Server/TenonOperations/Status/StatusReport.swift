@@ -44,11 +44,12 @@ package struct StatusReport: Sendable {
     package init(asking client: TenonClient, awaitsLosses: Bool = true) async throws(TenonError) {
         var directory = try await client.describe()
         var nodes = try await Self.ask(directory.nodes, client)
-        let lost = nodes.lost
-        if awaitsLosses, nodes.contains(where: { $0.status == nil && !lost.contains($0.node.id) }) {
+        let silent = Set(nodes.filter { $0.status == nil }.map(\.node.id))
+        if awaitsLosses, !silent.isEmpty, !silent.isSubset(of: nodes.lost) {
             try? await Task.sleep(for: Self.noticeTime)
             let answering = nodes.filter { $0.status != nil }.map(\.node)
-            let again = try await Self.ask(answering, client).filter { $0.status != nil }
+            // If the second question fails, the first answers still hold.
+            let again = (try? await Self.ask(answering, client))?.filter { $0.status != nil } ?? []
             nodes = nodes.map { old in again.first { $0.node.id == old.node.id } ?? old }
         }
         // A principal without rights to data sees the keyspaces only in the layout.
