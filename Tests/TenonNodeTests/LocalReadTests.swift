@@ -190,6 +190,26 @@ struct `Local reads` {
         #expect(comes(cluster) { self.hasLearners(cluster) }, "\(places(cluster))")
     }
 
+    @Test func `the learner of an idle group becomes a voter`() throws {
+        let cluster = formed(seed: 6)
+        #expect(comes(cluster) { self.hasLearners(cluster) }, "\(places(cluster))")
+        cluster.run(for: .seconds(10))
+        let record = try #require(tablets(cluster).first)
+        let learner = try #require(record.learners.first)
+        let leader = try #require(cluster.leader(of: record.id))
+        let node = try #require(cluster.host(leader).node)
+        let tablet = try #require(node.tablets.peek(record.id))
+        try #require(comes(cluster) { tablet.raft.isResting })
+        let voters = record.voters + [learner]
+        node.router.handle(
+            .setMembers(record.id, target: voters, learners: [], .majority), from: node.id,
+            now: cluster.now)
+        let isVoter = cluster.run(within: .seconds(2)) {
+            tablet.membership.isVoter(learner.replica)
+        }
+        #expect(isVoter)
+    }
+
     @Test func `nodes that do not say where they stand are refused`() {
         let cluster = SimulatedCluster(ClusterOptions(seed: 7))
         #expect(cluster.form())

@@ -112,13 +112,8 @@ final class MemberChanges: NodeComponent {
             targets[id] = nil
             return
         }
-        // An idle leader does not know which voters answer (Rules C7, C13).
-        let membership = tablet.membership
-        if membership.incoming.contains(where: \.isWitness)
-            || membership.acknowledgement.rule != target.acknowledgement.rule
-        {
-            owner.idle.wake(tablet, now: now)
-        }
+        // An idle leader does not know which members answer (Rules C5, C7, C13).
+        owner.idle.wake(tablet, now: now)
         if tablet.advanceMembers(towards: target, now: now) {
             targets[id] = nil
             reportsDue.insert(id)
