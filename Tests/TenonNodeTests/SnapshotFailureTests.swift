@@ -106,6 +106,22 @@ import Testing
         #expect(isSent)
     }
 
+    @Test func `transfers to a node with a hung disk leave room for other nodes`() throws {
+        let cluster = try formedWithTwoAbsentNodes()
+        let sender = try #require(cluster.host(1).node)
+        cluster.start(2)
+        let areBothBegun = cluster.run(within: .seconds(10), every: .microseconds(100)) {
+            sender.snapshots.outgoing.transfers.count == 2
+        }
+        try #require(areBothBegun)
+        cluster.host(2).diskStallsUntil = cluster.now + .seconds(60)
+        let before = sender.counters.snapshotsSent
+        cluster.start(3)
+        let isSent = cluster.run(within: .seconds(12)) { sender.counters.snapshotsSent > before }
+        #expect(isSent)
+        #expect(sender.snapshots.outgoing.transfers.count { $0.key.peer == NodeID(2) } == 1)
+    }
+
     @Test func `a leader that cannot make a checkpoint tries again once per second`() throws {
         let (cluster, leader, follower) = try formed()
         let disk = cluster.host(leader).disk

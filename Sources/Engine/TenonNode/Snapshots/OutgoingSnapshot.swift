@@ -28,6 +28,8 @@ struct OutgoingSnapshot {
     static let patience = TimeSpan.seconds(20)
     /// The same time after a link has broken. The leader keeps its log meanwhile, if it has space.
     static let patienceAfterCut = TimeSpan.seconds(60)
+    /// Time without progress after which a transfer may have to make room for another node.
+    private static let stuckAfter = TimeSpan.seconds(5)
     /// The longest time for which the checkpoint waits for a new flush.
     private static let flushWaitMax = TimeSpan.seconds(2)
 
@@ -79,6 +81,11 @@ struct OutgoingSnapshot {
     /// Whether the transfer has made no progress for too long.
     func isLate(now: Instant) -> Bool {
         now.since(lastProgress) > (wasCutSinceProgress ? Self.patienceAfterCut : Self.patience)
+    }
+
+    /// Whether the transfer lacks a link, or its receiver writes nothing, as with a hung disk.
+    func isStuck(now: Instant) -> Bool {
+        line == .cut || phase == .sending && now.since(lastProgress) > Self.stuckAfter
     }
 
     /// Notes that the line has carried bytes on which this transfer waits.

@@ -47,8 +47,10 @@ final class OutgoingSnapshots: NodeComponent {
         // only when the transfer makes no progress for too long.
         let hasWay = peers.isBulkUp(peer)
         if !hasWay { reached(.snapshotWaitsForLink) }
-        if hasWay { yieldCutTransfer() }
-        guard hasWay, !pauses.isPaused(tablet.id, to: peer, now: now),
+        // A peer that does not take one snapshot must not occupy the room for a second.
+        let isReady = hasWay && !transfers.contains { $0.key.peer == peer && $0.isStuck(now: now) }
+        if isReady { yieldStuckTransfer(now: now) }
+        guard isReady, !pauses.isPaused(tablet.id, to: peer, now: now),
             hasRoomForSnapshot(to: peer)
         else { return tablet.snapshotFailed(to: follower) }
         // The number contains the boot number, so a late answer from an earlier boot matches no
@@ -68,9 +70,9 @@ final class OutgoingSnapshots: NodeComponent {
             "tablet \(tablet.id): node \(peer) needs a snapshot")
     }
 
-    /// Gives up a transfer without a link, if no other transfer runs or could begin.
-    private func yieldCutTransfer() {
-        guard transfers.count(where: { $0.line == .cut }) == Self.outgoingSnapshotsMax,
+    /// Gives up a stuck transfer, if no other transfer runs or could begin.
+    private func yieldStuckTransfer(now: Instant) {
+        guard transfers.count(where: { $0.isStuck(now: now) }) == Self.outgoingSnapshotsMax,
             let newest = transfers.last,
             let tablet = tablets.peek(newest.key.tablet)
         else { return }
