@@ -1,4 +1,5 @@
 internal import TenonCore
+internal import TenonWire
 
 /// The orders at the start of a run, and the check that all orders end.
 extension Simulation {
@@ -19,6 +20,15 @@ extension Simulation {
             administrator.repair(after: .milliseconds(delay))
         }
         if let size = setting[.ballastKibibytes] { injector.importer.orderBallast(kibibytes: size) }
+    }
+
+    /// Waits for slow nodes to recover, if a city lacks a copy. They get no copies, and their
+    /// verdict outlasts its cause by up to 40 s, or longer after a relapse (Rule R8).
+    func awaitNodesForMissingCopies() {
+        _ = pass(atMost: Self.ordersBound) {
+            let nodes = self.cluster.newestDescription?.repair.nodes ?? []
+            return !nodes.contains { $0.troubles.contains(.slow) } || self.citiesWithoutCopy.isEmpty
+        }
     }
 
     /// Checks that each accepted order ends after the faults, unless it lacks a node (Rule R7).

@@ -169,6 +169,7 @@ package final class Simulation {
         }
         if !isClosed { fail(.liveness, "clients did not end within \(Simulation.closingBound)") }
         if let placement { checkEnd(of: placement) }
+        awaitNodesForMissingCopies()
         checkConvergence()
         keyCustodian?.checkEnd(of: self, sparing: checker.damaged.contains)
         if injector.importer.isUsed { checkImports() }

@@ -79,9 +79,10 @@ struct MachineFacts {
     }
 
     /// Returns the most free bytes that the node can have reported; nil if there is no such bound.
-    func freeBytesMax(on node: NodeID) -> Int? {
-        let known = samples.compactMap { $0.freeBytes[node] }
-        return known.count == Self.samplesMax ? known.max() : nil
+    func freeBytesMax(on host: SimulatedHost) -> Int? {
+        let known = samples.compactMap { $0.freeBytes[host.nodeID] }
+        // The node can have reported space that became free after the last sample.
+        return known.count == Self.samplesMax ? (known + [host.disk.freeCapacity]).max() : nil
     }
 
     /// Returns the fewest bytes that a replica of the tablet has had of late.

@@ -139,7 +139,7 @@ final class PlacementChecker {
         guard !change.isForcedMove, tablet.id != .directory, !change.old.isEmpty else { return }
         for node in change.newcomers
         where change.soundNodes.contains(node) && awaitsCopy(node, of: tablet) {
-            guard let free = machines.freeBytesMax(on: node) else { continue }
+            guard let free = cluster.host(of: node).flatMap(machines.freeBytesMax) else { continue }
             let coming = directory.tablets.filter { awaitsCopy(node, of: $0) }.map(\.id)
             let bytes = coming.map(machines.bytesMin).reduce(0, +)
             guard bytes > free else { continue }
