@@ -136,6 +136,7 @@ struct CommandPartTests {
         #expect(isRepeated(("leader", 4), ("leader", 3)))
         #expect(!isRepeated(("leader", 4), ("pre-candidate", 3)))
         #expect(!isRepeated(("candidate", 4), ("follower", 3)))
+        #expect(!isRepeated(("candidate", 4), ("leader", 3)))
     }
 
     @Test("A removal says what it waits for, to the end")

@@ -1,11 +1,12 @@
 import TenonCore
 import TenonDirectory
-import TenonStore
 import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
 @testable import TenonSimulator
+@testable import TenonStore
 
 /// Snapshots while a disk takes no more files, or a link loses messages.
 @Suite struct `A snapshot on a failing disk or link` {
@@ -120,6 +121,32 @@ import Testing
         let isSent = cluster.run(within: .seconds(12)) { sender.counters.snapshotsSent > before }
         #expect(isSent)
         #expect(sender.snapshots.outgoing.transfers.count { $0.key.peer == NodeID(2) } == 1)
+    }
+
+    @Test func `only a transfer whose chunks stay unwritten is stuck`() {
+        let key = SnapshotKey(tablet: TabletID(2), peer: NodeID(2), transfer: 1)
+        let (start, late) = (Instant.zero, Instant.zero + .seconds(10))
+        var transfer = OutgoingSnapshot(
+            key: key, follower: ReplicaID(2), directory: "", applied: .zero, now: start)
+        #expect(!transfer.isStuck(now: late))
+        let manifest = SnapshotManifest(
+            files: [SnapshotFile(name: "table", bytes: 1, checksum: CRC32C([]))],
+            flush: FlushRecord(index: LogIndex(1), term: Term(1), payload: ""))
+        transfer.begin(
+            SnapshotReader(fileSystem: SimulatedDisk(seed: 1), directory: "/", manifest: manifest),
+            opening: .begin(manifest), now: start)
+        _ = transfer.takeLoad()
+        _ = transfer.didLoad(next: nil)
+        #expect(transfer.isStuck(now: late) && !transfer.isStuck(now: start + .seconds(4)))
+
+        var resumed = transfer
+        resumed.linkDown()
+        #expect(resumed.isStuck(now: start))
+        _ = resumed.linkUp()
+        #expect(!resumed.isStuck(now: late))
+
+        _ = transfer.acknowledge(1, now: start)
+        #expect(!transfer.isStuck(now: late), "the receiver installs the snapshot")
     }
 
     @Test func `a leader that cannot make a checkpoint tries again once per second`() throws {

@@ -84,8 +84,11 @@ struct OutgoingSnapshot {
     }
 
     /// Whether the transfer lacks a link, or its receiver writes nothing, as with a hung disk.
+    /// An installation may take longer, and so may the first chunk after a cut.
     func isStuck(now: Instant) -> Bool {
-        line == .cut || phase == .sending && now.since(lastProgress) > Self.stuckAfter
+        guard line != .cut else { return true }
+        return phase == .sending && loaded > acknowledged && !wasCutSinceProgress
+            && now.since(lastProgress) > Self.stuckAfter
     }
 
     /// Notes that the line has carried bytes on which this transfer waits.
@@ -222,6 +225,13 @@ struct SnapshotPauses {
     private static let pauseAfterFailure = TimeSpan.seconds(2)
     /// The recent failures, each with the end of its pause.
     private var pauses: [(key: SnapshotKey, end: Instant)] = []
+    /// The peer whose transfer has last made room for another, with the end of its pause.
+    private var yielded: (peer: NodeID, end: Instant)?
+
+    /// Pauses all transfers to `peer`, so that it does not take back the room that it has made.
+    mutating func madeRoom(_ peer: NodeID, now: Instant) {
+        yielded = (peer, now + Self.pauseAfterFailure)
+    }
 
     /// Notes that a transfer has failed.
     mutating func failed(_ key: SnapshotKey, now: Instant) {
@@ -232,6 +242,7 @@ struct SnapshotPauses {
     /// Whether a transfer must wait after a failure. If two tablets have failed, all tablets wait,
     /// because the peer's disk may be full.
     func isPaused(_ tablet: TabletID, to peer: NodeID, now: Instant) -> Bool {
+        if let yielded, yielded.peer == peer, now < yielded.end { return true }
         let recent = pauses.filter { $0.key.peer == peer && now < $0.end }
         return recent.count > 1 || recent.first?.key.tablet == tablet
     }

@@ -48,11 +48,13 @@ final class OutgoingSnapshots: NodeComponent {
         let hasWay = peers.isBulkUp(peer)
         if !hasWay { reached(.snapshotWaitsForLink) }
         // A peer that does not take one snapshot must not occupy the room for a second.
-        let isReady = hasWay && !transfers.contains { $0.key.peer == peer && $0.isStuck(now: now) }
+        let isReady =
+            hasWay && !pauses.isPaused(tablet.id, to: peer, now: now)
+            && !transfers.contains { $0.key.peer == peer && $0.isStuck(now: now) }
         if isReady { yieldStuckTransfer(now: now) }
-        guard isReady, !pauses.isPaused(tablet.id, to: peer, now: now),
-            hasRoomForSnapshot(to: peer)
-        else { return tablet.snapshotFailed(to: follower) }
+        guard isReady, hasRoomForSnapshot(to: peer) else {
+            return tablet.snapshotFailed(to: follower)
+        }
         // The number contains the boot number, so a late answer from an earlier boot matches no
         // transfer.
         let transfer = peers.identity.boot.rawValue << 32 | nextTransfer
@@ -76,6 +78,7 @@ final class OutgoingSnapshots: NodeComponent {
             let newest = transfers.last,
             let tablet = tablets.peek(newest.key.tablet)
         else { return }
+        pauses.madeRoom(newest.key.peer, now: now)
         giveUp(newest.key, tablet)
     }
 

@@ -101,7 +101,9 @@ extension TabletVerification {
             if isSilent { silences += 1 }
             if watch.seconds >= nextLook {
                 nextLook = watch.seconds * 2
-                if (try? await client.describe())?.servesSameKeys(as: descriptor) == false {
+                if let later = try? await client.describe(), later.version >= directory.version,
+                    !later.servesSameKeys(as: descriptor)
+                {
                     throw TenonError(
                         .unavailable, .notApplied, "tablet \(descriptor.id) has other keys now")
                 }
@@ -225,8 +227,10 @@ extension StatusReport {
         nodes.compactMap { $0.tablet(tablet)?.contentDigestVersion }.max() ?? .zero
     }
 
+    /// Returns the newest term that has a leader. The term of a candidate ends no order.
     fileprivate func newestTerm(of tablet: TabletID) -> UInt64 {
-        nodes.compactMap { $0.tablet(tablet)?.term }.max() ?? 0
+        nodes.compactMap { $0.tablet(tablet) }
+            .filter { $0.role == "leader" || $0.leader != NodeID(0) }.map(\.term).max() ?? 0
     }
 
     /// Returns the oldest term in which an order can enter the log now. A deposed leader takes
