@@ -21,7 +21,10 @@ struct AgedReplicaCheck {
     private static let bytesPerTombstone = 24
     /// The bytes of a store without records: sessions, other system rows, and their tables.
     private static let fixedBytes = 3 << 10
+    /// About half of the fixed bytes of an encrypted table. A purge leaves small tables in place.
+    private static let bytesPerEncryptedTable = 256
 
+    let isEncrypted: Bool
     let workloads: [AgingWorkload]
     let tablets: [TabletDescriptor]
 
@@ -60,9 +63,10 @@ struct AgedReplicaCheck {
             steps += try checkRecords(of: workload, in: store)
         }
         let slack = AgedReplicaCheck.fixedBytes + 2 * configuration.store.garbageBytesMin
+        let encrypted = isEncrypted ? min(records, status.tablesPerLevel.reduce(0, +)) : 0
         try require(
             status.diskBytes + status.memtableBytes, "bytes of tables and memtables in \(status)",
-            atMost: bytes * 3 / 2 + slack)
+            atMost: bytes * 3 / 2 + slack + encrypted * AgedReplicaCheck.bytesPerEncryptedTable)
         try require(status.pinnedBytes, "bytes of indexes and samples", atMost: bytes + 2 * slack)
         // Until a full purge, a fifth of the tables may be garbage, at worst all in tombstones.
         let garbageBytes = bytes / 4 + configuration.store.garbageBytesMin

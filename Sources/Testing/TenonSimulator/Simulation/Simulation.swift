@@ -334,6 +334,7 @@ package final class Simulation {
     private func checkAgedReplicas() {
         pass(cluster.options.retention + AgedReplicaCheck.patience)
         let check = AgedReplicaCheck(
+            isEncrypted: scenario.setting[.keyMilliseconds] != nil,
             workloads: runs.compactMap { $0.workload as? AgingWorkload }, tablets: dataTablets)
         do throws(CheckFailure) {
             for host in cluster.hosts { try check.run(on: host) }
