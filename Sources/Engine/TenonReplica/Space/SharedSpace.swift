@@ -18,6 +18,7 @@ package final class SharedSpace {
     var allowance: LogAllowance
     package private(set) var reserve: DiskReserve
     private var reclaiming: ReclaimQueue
+    private var flushTurns = FlushTurns()
     /// The number of equal parts into which the budgets are divided.
     private var parts = 0
 
@@ -144,13 +145,20 @@ package final class SharedSpace {
         if allowance.shortage.needsAllTablets(now: now) {
             asked += tablets.all.filter { $0.raft.payloadBytes > 0 }
         }
-        for tablet in asked {
+        func isFlushing(_ tablet: Tablet) -> Bool {
+            tablet.storeWork.isFlushWanted || !tablet.store.canFreeze
+        }
+        let wanting = asked.filter { tablet in
             // A flush frees nothing while a follower lacks the flushed entries.
-            if tablet.trimmer.isHeldForFollowers, !status.isNearlyFull { continue }
+            if tablet.trimmer.isHeldForFollowers, !status.isNearlyFull { return false }
             // The request is repeated until the log is trimmed, because a snapshot can come between
             // a flush and its trim.
-            let isUnderWay = tablet.storeWork.isFlushWanted || !tablet.store.canFreeze
-            if tablet.trimmer.mode == mode, isUnderWay { continue }
+            return tablet.trimmer.mode != mode || !isFlushing(tablet)
+        }
+        let chosen = flushTurns.begin(among: wanting.map(\.id), now: now) {
+            tablets.peek($0).map(isFlushing) ?? false
+        }
+        for tablet in chosen.compactMap({ tablets.peek($0) }) {
             tablet.trimmer.mode = mode
             tablet.storeWork.wantFlush()
             tablets.touch(tablet)
