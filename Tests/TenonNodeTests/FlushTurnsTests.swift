@@ -39,7 +39,7 @@ struct `Flush turns` {
         var turns = FlushTurns()
         _ = turns.begin(among: many, now: .zero) { _ in true }
         let later = turns.begin(among: many, now: .zero + .seconds(10)) { _ in true }
-        #expect(later.first == many[width])
+        #expect(later == Array(many[width..<2 * width]))
     }
 
     @Test func `a node with a full log does not flush all its tablets together`() throws {

@@ -19,9 +19,10 @@ struct FlushTurns {
         -> [TabletID]
     {
         let before = running.count
-        running.removeAll { now >= $0.since + Self.patience || !isFlushing($0.tablet) }
+        running.removeAll { !isFlushing($0.tablet) }
         // Twice the flushes since the last call keep a fast disk busy until the next call.
         let width = max(2 * (before - running.count), Self.widths.lowerBound)
+        running.removeAll { now >= $0.since + Self.patience }
         let room = min(width, Self.widths.upperBound) - running.count
         guard room > 0 else { return [] }
         var chosen = wanting

@@ -145,20 +145,20 @@ package final class SharedSpace {
         if allowance.shortage.needsAllTablets(now: now) {
             asked += tablets.all.filter { $0.raft.payloadBytes > 0 }
         }
-        func isFlushing(_ tablet: Tablet) -> Bool {
-            tablet.storeWork.isFlushWanted || !tablet.store.canFreeze
-        }
         let wanting = asked.filter { tablet in
             // A flush frees nothing while a follower lacks the flushed entries.
             if tablet.trimmer.isHeldForFollowers, !status.isNearlyFull { return false }
             // The request is repeated until the log is trimmed, because a snapshot can come between
             // a flush and its trim.
-            return tablet.trimmer.mode != mode || !isFlushing(tablet)
+            return tablet.trimmer.mode != mode || !tablet.isFlushUnderWay
         }
-        let chosen = flushTurns.begin(among: wanting.map(\.id), now: now) {
-            tablets.peek($0).map(isFlushing) ?? false
-        }
-        for tablet in chosen.compactMap({ tablets.peek($0) }) {
+        let chosen = Set(
+            flushTurns.begin(among: wanting.filter(\.needsFlushTurn).map(\.id), now: now) {
+                tablets.peek($0).map { $0.isFlushUnderWay && $0.needsFlushTurn } ?? false
+            })
+        for tablet in wanting {
+            if tablet.isFlushUnderWay { tablet.trimmer.mode = mode }
+            guard chosen.contains(tablet.id) || !tablet.needsFlushTurn else { continue }
             tablet.trimmer.mode = mode
             tablet.storeWork.wantFlush()
             tablets.touch(tablet)

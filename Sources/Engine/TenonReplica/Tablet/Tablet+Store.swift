@@ -31,6 +31,15 @@ extension Tablet {
             && !witness.isTakingMetadata
     }
 
+    /// Whether a flush is wanted or runs.
+    var isFlushUnderWay: Bool { storeWork.isFlushWanted || !store.canFreeze }
+
+    /// Whether a flush has something to write, and can do so now (see ``FlushTurns``).
+    var needsFlushTurn: Bool {
+        store.flushed?.index != machine.appliedIndex && problem == nil && !applying.isPaused
+            && !storeWork.isFailing && !storeWork.isReserved
+    }
+
     /// Freezes the memtable if a flush is due.
     ///
     /// The flush never covers entries that this node's own log could still lose (Rule L5). Other
