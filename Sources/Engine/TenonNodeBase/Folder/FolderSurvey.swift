@@ -26,6 +26,8 @@ package struct FolderSurvey: Sendable {
             try fileSystem.syncDirectory(parent)
         }
         paths.removeAll(where: known.contains)
+        // A crash can leave the empty folder of a replica that the log never recorded.
+        paths.removeAll { (try? fileSystem.list($0))?.isEmpty == true }
         strayFolder = paths.first
         strayKeys = Set(paths.map { ClosedStore.manifestKey(in: $0, fileSystem) })
         let logKey = keyring?.current ?? KeyID.plain
