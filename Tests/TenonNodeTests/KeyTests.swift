@@ -104,6 +104,7 @@ import Testing
         let (host, old) = (bank.cluster.host(1), try bank.ledger(of: 1))
         let folder = SimulatedHost.directory + "/cell-0/tablets/9-1"
         try host.disk.createDirectory(folder)
+        _ = try host.disk.open(folder + "/0000000000000001.table", .create)
         try bank.direct(.key(.rotate(keyspace: nil)))
         bank.cluster.run(for: .seconds(3))
         #expect(try bank.diskKeys(of: 1).isStrictSuperset(of: old.storeKeys.map(\.material)))
@@ -111,6 +112,15 @@ import Testing
         #expect(host.node?.encryptionStatus?.work.contains(folder) == true)
         try host.disk.removeTree(folder)
         try bank.settle()
+    }
+
+    @Test func `an empty folder does not hold up a rotation`() throws {
+        let bank = try EncryptedCluster(nodes: 1)
+        let (disk, old) = (bank.cluster.host(1).disk, try bank.ledger(of: 1))
+        try disk.createDirectory(SimulatedHost.directory + "/cell-0/tablets/9-1")
+        try bank.direct(.key(.rotate(keyspace: nil)))
+        try bank.settle()
+        #expect(try bank.diskKeys(of: 1).isDisjoint(with: old.storeKeys.map(\.material)))
     }
 
     static func rotateBesideClosedReplica() throws {
