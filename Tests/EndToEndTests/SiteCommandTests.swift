@@ -29,6 +29,12 @@ struct SiteCommandTests {
         try await withCities { old in
             try await old.succeed(
                 "keyspace", "alter", "default", "--replicas", "1", "--only-in", "beijing")
+            try await old.awaitDirectory()
+            // An earlier drain would keep the copies in the other cities.
+            let hasMoved = try await Eventually.holds {
+                try await !old.tenon("explain", "default").output.contains("must stay in")
+            }
+            try #require(hasMoved)
             let dry = try await old.tenon("site", "drain", "beijing", "--voters", "--dry-run")
             #expect(dry.exitCode == 1 && dry.output.contains("because of --only-in"), "\(dry)")
             #expect(try await !old.succeed("node", "list").contains("draining"))

@@ -76,6 +76,18 @@ struct SitePlanTests {
         }
     }
 
+    @Test func `a drain that comes before the move into its city says that the copies stay`() throws
+    {
+        let ordered = try SiteLayout([[1], [1], [1]]).founded().rehearsing(
+            .alterKeyspace(name: "default", KeyspaceSettings(replicas: 1).only(in: "a")))
+        let early = try SiteReport(rehearsing: switchOver, in: ordered)
+        #expect(early.obstacles == [])
+        #expect(early.warnings.contains("default must stay in a, but still has replicas on n2, n3"))
+        let late = try SiteReport(rehearsing: switchOver, in: ordered.forecast())
+        #expect(late.obstacles.count == 1 && late.obstacles[0].contains("because of --only-in"))
+        #expect(!late.warnings.joined().contains("must stay"))
+    }
+
     @Test func `copies leave a city that is no longer allowed, and are a risk until then`() throws {
         let before = try bank.founded().altered(
             KeyspaceSettings(replicas: 3, localReadsWithin: .seconds(1)).led(in: "a"))

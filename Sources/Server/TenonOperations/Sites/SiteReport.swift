@@ -193,8 +193,13 @@ package struct SiteReport {
             + "run `\(alter) --ack \(rule.name)`"
     }
 
-    /// The risks that remain after the order.
+    /// The risks that remain after the order. No tablet gives up a working copy for a drained one,
+    /// so a drain can hold up a move into the cities of `--only-in`.
     package var warnings: [String] {
+        survivalWarnings + expected.keyspaces.compactMap(expected.residencyRisk)
+    }
+
+    private var survivalWarnings: [String] {
         switch order.action {
         case .drain:
             let late = TopologyCheck(current, down: off, missing: missing).stoppedKeyspaces
