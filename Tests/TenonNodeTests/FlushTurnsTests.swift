@@ -10,7 +10,7 @@ import Testing
 @testable import TenonSimulator
 @testable import TenonStore
 
-/// Flushes for log space take turns (Rule L6).
+/// Flushes for log space and for memory take turns (Rule L6).
 struct `Flush turns` {
     private let width = FlushTurns.widths.lowerBound
     private let many = (1...5_000).map { TabletID($0) }
@@ -33,6 +33,14 @@ struct `Flush turns` {
         let rounds = (0..<9).map { _ in turns.begin(among: many, now: .zero) { _ in false } }
         #expect(rounds.map(\.count).suffix(6) == [512] + Array(repeating: 1_024, count: 5))
         #expect(Set(rounds.joined()).count == many.count)
+    }
+
+    @Test func `slow flushes that end together get no more turns`() {
+        var turns = FlushTurns()
+        let rounds = (0..<4).map { second in
+            turns.begin(among: many, now: .zero + .seconds(second)) { _ in false }
+        }
+        #expect(rounds.map(\.count) == Array(repeating: width, count: 4))
     }
 
     @Test func `flushes that never end stop no others`() {
@@ -62,5 +70,41 @@ struct `Flush turns` {
         }
         cluster.run(for: .milliseconds(50))
         #expect((1...2 * width).contains(most))
+    }
+
+    @Test func `with full memory, tablets wait for their turns without writing`() throws {
+        let bound = 2 << 20
+        var options = ClusterOptions(seed: 1)
+        (options.nodeCount, options.tabletCount) = (1, 4 * width)
+        options.writeMemoryBytesMax = bound
+        (options.log.segmentBytes, options.log.batchBytesMax) = (4 << 20, 1 << 20)
+        let cluster = SimulatedCluster(options)
+        let isFormed = cluster.form()
+        try #require(isFormed)
+        let node = try #require(cluster.host(1).node)
+        let keys = InitialDirectory.tablets(count: options.tabletCount).map {
+            Bytes($0.lower.array + [1])
+        }
+        let value = Bytes(Array(repeating: 1, count: 1_000))
+        var (clients, written) = ([SimulatedClient](), 0)
+        cluster.holdWritingJobs(of: 1)
+        for _ in 0..<10 {
+            for key in keys {
+                let client = cluster.makeClient()
+                let put = client.write(.put(key: key, value: value, condition: .none))
+                clients.append(client)
+                client.start(put, tablet: cluster.tablet(holding: key), within: .seconds(10)) {
+                    if case .answer(.outcome(.written, _)) = $0 { written += 1 }
+                }
+            }
+            cluster.run(for: .milliseconds(50))
+        }
+        #expect(node.tablets.all.count { !$0.store.canFreeze } == width)
+        #expect((bound..<bound * 3 / 2).contains(node.space.writeMemoryBytes))
+        cluster.releaseWritingJobs(of: 1)
+        #expect(cluster.run(within: .seconds(5)) { written == clients.count })
+        // No tablet keeps an old shortage, behind which its next write would wait.
+        cluster.run(for: .seconds(1))
+        #expect(!node.tablets.all.contains { $0.logShare.isMemoryFull })
     }
 }

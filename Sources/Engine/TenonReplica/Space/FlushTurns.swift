@@ -1,12 +1,14 @@
 import TenonCore
 
-/// Lets a few tablets at a time flush for log space (Rule L6).
+/// Lets a few tablets at a time flush for log space or for memory (Rule L6).
 ///
 /// The steps of all flushes share one queue. If thousands of flushes began together, they would all
-/// end together, and the log would get no space until then.
+/// end together, and no space would be freed until then.
 struct FlushTurns {
     /// The bounds for the number of turns at a time.
     static let widths = 64...1_024
+    /// The longest flush that shows a fast disk. Slow flushes also end in large groups.
+    private static let quickTime = TimeSpan.milliseconds(250)
     /// The time after which a flush no longer takes a turn, because it may never end.
     private static let patience = TimeSpan.seconds(10)
 
@@ -18,11 +20,10 @@ struct FlushTurns {
     mutating func begin(among wanting: [TabletID], now: Instant, isFlushing: (TabletID) -> Bool)
         -> [TabletID]
     {
-        let before = running.count
-        running.removeAll { !isFlushing($0.tablet) }
-        // Twice the flushes since the last call keep a fast disk busy until the next call.
-        let width = max(2 * (before - running.count), Self.widths.lowerBound)
-        running.removeAll { now >= $0.since + Self.patience }
+        let quick = running.count { now <= $0.since + Self.quickTime && !isFlushing($0.tablet) }
+        // Twice the quick flushes since the last call keep a fast disk busy until the next call.
+        let width = max(2 * quick, Self.widths.lowerBound)
+        running.removeAll { !isFlushing($0.tablet) || now >= $0.since + Self.patience }
         let room = min(width, Self.widths.upperBound) - running.count
         guard room > 0 else { return [] }
         var chosen = wanting

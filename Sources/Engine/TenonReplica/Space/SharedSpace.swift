@@ -19,6 +19,8 @@ package final class SharedSpace {
     package private(set) var reserve: DiskReserve
     private var reclaiming: ReclaimQueue
     private var flushTurns = FlushTurns()
+    /// Whether some tablet may hold its writes for lack of memory.
+    private var holdsForMemory = false
     /// The number of equal parts into which the budgets are divided.
     private var parts = 0
 
@@ -90,8 +92,8 @@ package final class SharedSpace {
     /// - Parameter slack: the time by which a busy node lengthens its timeouts (Rule C16).
     package func runUpkeep(slack: TimeSpan, now: Instant) {
         noteStall(bound: configuration.timers.stallBound + slack, now: now)
-        wantFlushesForLogSpace(now: now)
-        wantFlushesForMemory()
+        wantFlushes(now: now)
+        endHoldsForMemory()
         runDiskUpkeep(now: now)
     }
 
@@ -133,35 +135,48 @@ package final class SharedSpace {
         }
     }
 
-    /// Asks the tablets with entries in the oldest segment to flush and trim, if space gets short.
+    /// Returns the tablets with entries in the oldest segment, if space gets short.
     ///
     /// Uncommitted entries can hold the oldest segment, and their commit needs log space. So if the
-    /// shortage continues, the node asks all tablets that have entries.
-    private func wantFlushesForLogSpace(now: Instant) {
+    /// shortage continues, the result has all tablets with entries.
+    private func tabletsHoldingLogSpace(now: Instant) -> [Tablet] {
         let status = loop.log.status
-        guard status.wantsTrimming else { return }
-        let mode = status.isNearlyFull ? LogTrimmer.Mode.everything : .forSpace
+        guard status.wantsTrimming else { return [] }
         var asked = status.oldestSegmentTablets.compactMap { tablets.peek($0) }
         if allowance.shortage.needsAllTablets(now: now) {
             asked += tablets.all.filter { $0.raft.payloadBytes > 0 }
         }
-        let wanting = asked.filter { tablet in
-            // A flush frees nothing while a follower lacks the flushed entries.
-            if tablet.trimmer.isHeldForFollowers, !status.isNearlyFull { return false }
-            // The request is repeated until the log is trimmed, because a snapshot can come between
-            // a flush and its trim.
-            return tablet.trimmer.mode != mode || !tablet.isFlushUnderWay
-        }
+        // A flush frees nothing while a follower lacks the flushed entries.
+        return asked.filter { status.isNearlyFull || !$0.trimmer.isHeldForFollowers }
+    }
+
+    // MARK: Flushes
+
+    /// Asks tablets to flush and to trim, in turns, if the log or the memory for writes gets short.
+    private func wantFlushes(now: Instant) {
+        var forLog = tabletsHoldingLogSpace(now: now)
+        let forMemory = tabletsHoldingMemory()
+        guard !forLog.isEmpty || !forMemory.isEmpty else { return }
+        let mode = loop.log.status.isNearlyFull ? LogTrimmer.Mode.everything : .forSpace
+        // The request is repeated until the log is trimmed, because a snapshot can come between a
+        // flush and its trim.
+        forLog.removeAll { $0.trimmer.mode == mode && $0.isFlushUnderWay }
+        let waiting = (forLog + forMemory).filter(\.needsFlushTurn).map(\.id)
         let chosen = Set(
-            flushTurns.begin(among: wanting.filter(\.needsFlushTurn).map(\.id), now: now) {
+            flushTurns.begin(among: waiting, now: now) {
                 tablets.peek($0).map { $0.isFlushUnderWay && $0.needsFlushTurn } ?? false
             })
-        for tablet in wanting {
+        func flush(_ tablet: Tablet, trimming mode: LogTrimmer.Mode) {
             if tablet.isFlushUnderWay { tablet.trimmer.mode = mode }
-            guard chosen.contains(tablet.id) || !tablet.needsFlushTurn else { continue }
+            guard chosen.contains(tablet.id) || !tablet.needsFlushTurn else { return }
             tablet.trimmer.mode = mode
             tablet.storeWork.wantFlush()
             tablets.touch(tablet)
+        }
+        for tablet in forLog { flush(tablet, trimming: mode) }
+        for tablet in forMemory {
+            let isUrgent = allowance.memory.isFull || tablet.trimmer.mode == .everything
+            flush(tablet, trimming: isUrgent ? .everything : .forSpace)
         }
     }
 
@@ -175,20 +190,26 @@ package final class SharedSpace {
         tablet.logShare.memoryBytes = bytes
         tablet.logShare.isMemoryFull =
             allowance.memory.isFull && allowance.memory.isLarge(bytes, among: tablets.count)
+        if tablet.logShare.isMemoryFull { holdsForMemory = true }
     }
 
-    /// Asks the large tablets to flush and to trim, if all tablets together use too much memory.
-    private func wantFlushesForMemory() {
+    /// Lets tablets write again, for which the flushes of other tablets have freed memory.
+    private func endHoldsForMemory() {
+        guard exchange(&holdsForMemory, with: false) else { return }
+        for tablet in tablets.all where tablet.logShare.isMemoryFull {
+            noteMemory(of: tablet)
+            if !tablet.logShare.isMemoryFull, !tablet.pending.held.isEmpty { tablets.touch(tablet) }
+        }
+    }
+
+    /// Returns the large tablets that can flush, if all tablets together use too much memory.
+    private func tabletsHoldingMemory() -> [Tablet] {
         let memory = allowance.memory
-        guard memory.wantsFlushes else { return }
-        for tablet in tablets.all
-        where memory.isLarge(tablet.logShare.memoryBytes, among: tablets.count) {
+        guard memory.wantsFlushes else { return [] }
+        return tablets.all.filter {
             // A witness has no memtable, and Rule C7 decides which entries it keeps.
-            guard !tablet.isWitness, tablet.store.canFreeze else { continue }
-            if tablet.trimmer.mode == .usual { tablet.trimmer.mode = .forSpace }
-            if memory.isFull { tablet.trimmer.mode = .everything }
-            tablet.storeWork.wantFlush()
-            tablets.touch(tablet)
+            memory.isLarge($0.logShare.memoryBytes, among: tablets.count) && !$0.isWitness
+                && $0.store.canFreeze
         }
     }
 

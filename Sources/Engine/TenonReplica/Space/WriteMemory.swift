@@ -4,7 +4,7 @@
 /// bounds the sum:
 ///
 ///     0 ───────────────── 3/4 ─────────────────────── bound ─────────────────────────▶ bytes
-///       nothing happens       large tablets flush           their writes wait for the flush
+///       nothing happens       large tablets flush           their writes wait
 ///
 /// A tablet is *large* above half of an equal share. All other tablets together use at most half of
 /// the bound, so they never need to flush or to wait.
@@ -21,7 +21,7 @@ struct WriteMemory {
     /// Whether large tablets must flush before their memtables are full.
     var wantsFlushes: Bool { bytes >= bytesMax / 4 * 3 }
 
-    /// Whether the writes of large tablets must wait for their flushes.
+    /// Whether the writes of large tablets must wait until flushes have freed memory.
     var isFull: Bool { bytes >= bytesMax }
 
     /// Whether a tablet with `tabletBytes` is large on a node with `tabletCount` tablets.

@@ -89,8 +89,8 @@ extension Tablet {
     /// If the store cannot write its files, waiting does not help. Writes then continue while the
     /// log has space (Rule L6).
     var mayWrite: Bool {
-        // Only a flush frees memory, so writes wait for memory only during a flush.
-        let hasMemory = !logShare.isMemoryFull || store.canFreeze
+        // Only a flush frees memory, so writes wait only for a flush that runs or will get a turn.
+        let hasMemory = !logShare.isMemoryFull || store.canFreeze && !needsFlushTurn
         let hasStore = store.mayWrite(after: pending.acceptedBytes + raft.unappliedBytes)
         return (storeWork.isFailing || hasStore && hasMemory) && !logShare.isShort
             || isPlanted(.writesUnpaced)
