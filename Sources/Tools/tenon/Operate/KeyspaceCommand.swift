@@ -50,9 +50,8 @@ extension KeyspaceCommand {
 
         func run(with client: TenonClient) async throws {
             let version = try await client.commit(.createKeyspace(name: name, options.settings))
-            try await WaitOptions.short.wait(
-                "keyspace \(name) has no leader", success: "keyspace \(name) is ready", client,
-                after: version
+            let served = try await WaitOptions.short.wait(
+                "keyspace \(name) has no leader", client, after: version
             ) { directory in
                 guard let own = directory.keyspace(named: name) else {
                     return "the keyspace does not exist yet"
@@ -61,6 +60,9 @@ extension KeyspaceCommand {
                 let isServed = !tablets.isEmpty && tablets.allSatisfy { $0.leader != NodeID(0) }
                 return isServed ? nil : "its tablets are being created"
             }
+            // The next command may ask another node.
+            if let served { await client.awaitDirectory(served.version, on: served.nodes) }
+            print("keyspace \(name) is ready")
         }
     }
 
