@@ -121,7 +121,7 @@ extension TabletVerification {
         guard version > before else {
             throw TenonError(
                 .unavailable, .notApplied,
-                "no replica of tablet \(descriptor.id) made its digest in \(patience)")
+                "no replica of tablet \(descriptor.id) made its digest in \(patience) (--patience)")
         }
         tablet = descriptor.id
         self.version = version
