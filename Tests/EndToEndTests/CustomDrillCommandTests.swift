@@ -31,6 +31,7 @@ struct CustomDrillCommandTests {
         try await TestCluster.with { cluster in
             try await cluster.succeed(
                 "access", "role", "create", "drills", "--allow", "*:tenon-drill/ read,write,scan")
+            try await cluster.awaitReadiness(for: drill)
             let run = try await cluster.client("olga", roles: "operator", "drills").tenon(
                 arguments: freezing(cluster) + [
                     "--seconds", "1", "--scenario", "all", "--json", "--check", "echo no; exit 3",
@@ -44,6 +45,7 @@ struct CustomDrillCommandTests {
             #expect(failures == ["--check has failed with exit code 3"])
             #expect(try await !hasKeyspace(cluster))
             #expect(try await cluster.succeed("scan") == "")
+            try await cluster.awaitReadiness(for: drill)
             let idle = try await cluster.tenon(
                 arguments: drill + [
                     "--fault", "true", "--heal", "true", "--detect-timeout", "1s", "--json",
@@ -58,9 +60,11 @@ struct CustomDrillCommandTests {
         async throws
     {
         try await TestCluster.with { cluster in
+            try await cluster.awaitReadiness(for: drill)
             let fatal = try await cluster.tenon(arguments: drill + ["--lose", "node=n1"])
             #expect(fatal.exitCode == 2 && fatal.errors.contains("would stop"))
             for signal in [SIGINT, SIGKILL] {
+                try await cluster.awaitReadiness(for: drill)
                 let run = try RunningProcess(
                     freezing(cluster) + ["--seconds", "600"], environment: cluster.environment)
                 defer { run.kill() }
@@ -76,7 +80,7 @@ struct CustomDrillCommandTests {
             let status = try await Binary.run(["cluster", "status", "--dir", cluster.folder])
             #expect(status.exitCode == 1 && status.errors.contains("n2 is paused"))
             try await cluster.succeed("drill", "finish", "--heal", sending("CONT", cluster))
-            #expect(try await cluster.tenon(arguments: drill + ["--dry-run"]).exitCode == 0)
+            try await cluster.awaitReadiness(for: drill)
             #expect(try await !hasKeyspace(cluster))
         }
     }

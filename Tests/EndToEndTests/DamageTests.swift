@@ -33,7 +33,7 @@ struct DamageTests {
             try await cluster.restart("n1")
             let isTold = await Eventually.holds {
                 cluster.log(of: "n1").contains("its log lost")
-                    && cluster.log(of: "n1").contains("is there again")
+                    && cluster.log(of: "n1").contains("tablet 2: what its log had lost is there")
             }
             #expect(isTold, "\(cluster.log(of: "n1"))")
             let lines = cluster.log(of: "n1").split(separator: "\n")

@@ -53,6 +53,7 @@ struct OperatorRecoveryTests {
                 }
             }
             try #require(isNamed)
+            try await cluster.awaitLevelReplicas()
             try await cluster.cluster("kill", "n1")
             let unknown = try await recover(cluster, "--lost", "n9", "--confirm", "yes")
             #expect(unknown.exitCode == 2 && unknown.errors.contains("n9"), "\(unknown.errors)")

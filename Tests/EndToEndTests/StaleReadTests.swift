@@ -11,6 +11,7 @@ struct StaleReadTests {
     func withoutMajority() async throws {
         try await TestCluster.with { cluster in
             #expect(try await cluster.tenon("put", "a", "1").exitCode == 0)
+            try await cluster.awaitLevelReplicas()
             let fresh = try await cluster.tenon("get", "a", "--json", "--stale-within", "10s")
             #expect(fresh.output.contains("\"stale\":{\"withinMs\":"), "\(fresh.output)")
             #expect(try await cluster.tenon("get", "a", "--json").output.contains("stale") == false)
@@ -103,6 +104,7 @@ struct StaleReadTests {
                 return got.value == "1"
             }
             #expect(isRead)
+            try await cluster.awaitLevelReplicas()
             // Without the only voter a learner is all there is.
             let leader = try #require(try await explained().parts.first?.leader)
             try await cluster.cluster("kill", leader)

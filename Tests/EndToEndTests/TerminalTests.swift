@@ -134,6 +134,7 @@ struct TerminalTests {
         func sending(_ signal: String) -> String {
             "echo '\(Self.hostile)'; read pid rest < '\(cluster.folder)/n2/pid'; kill -\(signal) $pid"
         }
+        try await cluster.awaitReadiness(for: ["drill", "run", "custom", "--lose", "node=n2"])
         // The verdict depends on the machine's speed.
         try await expectHarmless(
             [

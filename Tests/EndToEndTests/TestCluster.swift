@@ -162,6 +162,14 @@ struct TestCluster: Sendable {
         }
     }
 
+    /// Waits until a drill would begin. The drill itself waits only briefly for a whole cluster.
+    func awaitReadiness(for drill: [String]) async throws {
+        let isWhole = try await Eventually.holds {
+            try await tenon(arguments: drill + ["--dry-run"]).exitCode == 0
+        }
+        try #require(isWhole)
+    }
+
     /// Waits until all three nodes have applied each acknowledged write, and not only a majority.
     func awaitLevelReplicas() async throws {
         let areLevel = try await Eventually.holds {

@@ -43,12 +43,7 @@ struct TwoCityDrillTests {
                 ("--lose city=beijing", ["n4", "n5"]),
                 ("--lose city=shanghai --switch-over", ["n1", "n2", "n3"]),
             ] {
-                // A drill waits only briefly for a whole cluster.
-                let isWhole = try await Eventually.holds {
-                    try await cluster.tenon(arguments: drill("\(options) --dry-run", cluster))
-                        .exitCode == 0
-                }
-                try #require(isWhole)
+                try await cluster.awaitReadiness(for: drill(options, cluster))
                 let run = try await cluster.tenon(
                     arguments: drill("\(options) --seconds 1 --json", cluster))
                 try #require(run.exitCode <= 1, "\(run.errors)")
@@ -63,6 +58,7 @@ struct TwoCityDrillTests {
             #expect(claims.contains("city beijing (lift)"))
             #expect(claims.contains("city shanghai (switch-over, lift)"))
 
+            try await cluster.awaitReadiness(for: drill("--lose city=beijing", cluster))
             let run = try RunningProcess(
                 drill("--lose city=beijing --seconds 600", cluster),
                 environment: cluster.environment)
