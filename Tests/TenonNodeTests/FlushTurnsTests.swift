@@ -87,6 +87,8 @@ struct `Flush turns` {
         }
         let value = Bytes(Array(repeating: 1, count: 1_000))
         var (clients, written) = ([SimulatedClient](), 0)
+        let largest = try #require(keys.last)
+        try #require(cluster.put(largest, Bytes(Array(repeating: 1, count: 20_000))) != nil)
         cluster.holdWritingJobs(of: 1)
         for _ in 0..<10 {
             for key in keys {
@@ -100,6 +102,7 @@ struct `Flush turns` {
             cluster.run(for: .milliseconds(50))
         }
         #expect(node.tablets.all.count { !$0.store.canFreeze } == width)
+        #expect(node.tablets.peek(cluster.tablet(holding: largest))?.store.canFreeze == false)
         #expect((bound..<bound * 3 / 2).contains(node.space.writeMemoryBytes))
         cluster.releaseWritingJobs(of: 1)
         #expect(cluster.run(within: .seconds(5)) { written == clients.count })

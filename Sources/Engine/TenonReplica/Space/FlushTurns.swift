@@ -20,19 +20,35 @@ struct FlushTurns {
     mutating func begin(among wanting: [TabletID], now: Instant, isFlushing: (TabletID) -> Bool)
         -> [TabletID]
     {
-        let quick = running.count { now <= $0.since + Self.quickTime && !isFlushing($0.tablet) }
-        // Twice the quick flushes since the last call keep a fast disk busy until the next call.
-        let width = max(2 * quick, Self.widths.lowerBound)
-        running.removeAll { !isFlushing($0.tablet) || now >= $0.since + Self.patience }
-        let room = min(width, Self.widths.upperBound) - running.count
+        let room = freeTurns(now: now, isFlushing: isFlushing)
         guard room > 0 else { return [] }
-        var chosen = wanting
-        if wanting.count > room {
-            let sorted = Set(wanting).sorted()
-            let start = sorted.firstIndex { id in last.map { id > $0 } ?? true } ?? 0
-            chosen = Array((sorted[start...] + sorted[..<start]).prefix(room))
-            last = chosen.last
-        }
+        guard wanting.count > room else { return grant(wanting, now: now) }
+        let sorted = Set(wanting).sorted()
+        let start = sorted.firstIndex { id in last.map { id > $0 } ?? true } ?? 0
+        let chosen = Array((sorted[start...] + sorted[..<start]).prefix(room))
+        last = chosen.last
+        return grant(chosen, now: now)
+    }
+
+    /// Returns the largest tablets of `wanting`, as far as they may begin a flush now.
+    mutating func begin(
+        largestOf wanting: [(tablet: TabletID, bytes: Int)], now: Instant,
+        isFlushing: (TabletID) -> Bool
+    ) -> [TabletID] {
+        let room = freeTurns(now: now, isFlushing: isFlushing)
+        guard room > 0 else { return [] }
+        return grant(wanting.sorted { $0.bytes > $1.bytes }.prefix(room).map(\.tablet), now: now)
+    }
+
+    /// Takes back the turns of the flushes that have ended, and returns the number of free turns.
+    private mutating func freeTurns(now: Instant, isFlushing: (TabletID) -> Bool) -> Int {
+        let quick = running.count { now <= $0.since + Self.quickTime && !isFlushing($0.tablet) }
+        running.removeAll { !isFlushing($0.tablet) || now >= $0.since + Self.patience }
+        // Twice the quick flushes since the last call keep a fast disk busy until the next call.
+        return min(max(2 * quick, Self.widths.lowerBound), Self.widths.upperBound) - running.count
+    }
+
+    private mutating func grant(_ chosen: [TabletID], now: Instant) -> [TabletID] {
         for id in chosen where !running.contains(where: { $0.tablet == id }) {
             running.append((id, now))
         }

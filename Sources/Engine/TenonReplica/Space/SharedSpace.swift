@@ -18,7 +18,8 @@ package final class SharedSpace {
     var allowance: LogAllowance
     package private(set) var reserve: DiskReserve
     private var reclaiming: ReclaimQueue
-    private var flushTurns = FlushTurns()
+    /// Each shortage has its own turns, so that neither waits behind the tablets of the other.
+    private var (logTurns, memoryTurns) = (FlushTurns(), FlushTurns())
     /// Whether some tablet may hold its writes for lack of memory.
     private var holdsForMemory = false
     /// The number of equal parts into which the budgets are divided.
@@ -92,7 +93,8 @@ package final class SharedSpace {
     /// - Parameter slack: the time by which a busy node lengthens its timeouts (Rule C16).
     package func runUpkeep(slack: TimeSpan, now: Instant) {
         noteStall(bound: configuration.timers.stallBound + slack, now: now)
-        wantFlushes(now: now)
+        wantFlushesForLogSpace(now: now)
+        wantFlushesForMemory(now: now)
         endHoldsForMemory()
         runDiskUpkeep(now: now)
     }
@@ -135,49 +137,43 @@ package final class SharedSpace {
         }
     }
 
-    /// Returns the tablets with entries in the oldest segment, if space gets short.
+    /// Asks the tablets with entries in the oldest segment to flush and trim, if space gets short.
     ///
     /// Uncommitted entries can hold the oldest segment, and their commit needs log space. So if the
-    /// shortage continues, the result has all tablets with entries.
-    private func tabletsHoldingLogSpace(now: Instant) -> [Tablet] {
+    /// shortage continues, the node asks all tablets that have entries.
+    private func wantFlushesForLogSpace(now: Instant) {
         let status = loop.log.status
-        guard status.wantsTrimming else { return [] }
+        guard status.wantsTrimming else { return }
+        let mode = status.isNearlyFull ? LogTrimmer.Mode.everything : .forSpace
         var asked = status.oldestSegmentTablets.compactMap { tablets.peek($0) }
         if allowance.shortage.needsAllTablets(now: now) {
             asked += tablets.all.filter { $0.raft.payloadBytes > 0 }
         }
-        // A flush frees nothing while a follower lacks the flushed entries.
-        return asked.filter { status.isNearlyFull || !$0.trimmer.isHeldForFollowers }
+        let wanting = asked.filter { tablet in
+            // A flush frees nothing while a follower lacks the flushed entries.
+            if tablet.trimmer.isHeldForFollowers, !status.isNearlyFull { return false }
+            // The request is repeated until the log is trimmed, because a snapshot can come between
+            // a flush and its trim.
+            return tablet.trimmer.mode != mode || !tablet.isFlushUnderWay
+        }
+        let waiting = wanting.filter(\.needsFlushTurn).map(\.id)
+        let chosen = Set(logTurns.begin(among: waiting, now: now, isFlushing: isFlushing))
+        for tablet in wanting { wantFlush(of: tablet, trimming: mode, ifAmong: chosen) }
     }
 
-    // MARK: Flushes
+    private func isFlushing(_ id: TabletID) -> Bool {
+        tablets.peek(id).map { $0.isFlushUnderWay && $0.needsFlushTurn } ?? false
+    }
 
-    /// Asks tablets to flush and to trim, in turns, if the log or the memory for writes gets short.
-    private func wantFlushes(now: Instant) {
-        var forLog = tabletsHoldingLogSpace(now: now)
-        let forMemory = tabletsHoldingMemory()
-        guard !forLog.isEmpty || !forMemory.isEmpty else { return }
-        let mode = loop.log.status.isNearlyFull ? LogTrimmer.Mode.everything : .forSpace
-        // The request is repeated until the log is trimmed, because a snapshot can come between a
-        // flush and its trim.
-        forLog.removeAll { $0.trimmer.mode == mode && $0.isFlushUnderWay }
-        let waiting = (forLog + forMemory).filter(\.needsFlushTurn).map(\.id)
-        let chosen = Set(
-            flushTurns.begin(among: waiting, now: now) {
-                tablets.peek($0).map { $0.isFlushUnderWay && $0.needsFlushTurn } ?? false
-            })
-        func flush(_ tablet: Tablet, trimming mode: LogTrimmer.Mode) {
-            if tablet.isFlushUnderWay { tablet.trimmer.mode = mode }
-            guard chosen.contains(tablet.id) || !tablet.needsFlushTurn else { return }
-            tablet.trimmer.mode = mode
-            tablet.storeWork.wantFlush()
-            tablets.touch(tablet)
-        }
-        for tablet in forLog { flush(tablet, trimming: mode) }
-        for tablet in forMemory {
-            let isUrgent = allowance.memory.isFull || tablet.trimmer.mode == .everything
-            flush(tablet, trimming: isUrgent ? .everything : .forSpace)
-        }
+    /// Asks for a flush, if the tablet has a turn or needs none.
+    private func wantFlush(
+        of tablet: Tablet, trimming mode: LogTrimmer.Mode, ifAmong chosen: Set<TabletID>
+    ) {
+        if tablet.isFlushUnderWay { tablet.trimmer.mode = mode }
+        guard chosen.contains(tablet.id) || !tablet.needsFlushTurn else { return }
+        tablet.trimmer.mode = mode
+        tablet.storeWork.wantFlush()
+        tablets.touch(tablet)
     }
 
     // MARK: Memory for writes
@@ -188,28 +184,33 @@ package final class SharedSpace {
         let bytes = tablet.store.memtableBytes + tablet.raft.payloadBytes
         allowance.memory.note(bytes, before: tablet.logShare.memoryBytes)
         tablet.logShare.memoryBytes = bytes
-        tablet.logShare.isMemoryFull =
+        let isFull =
             allowance.memory.isFull && allowance.memory.isLarge(bytes, among: tablets.count)
-        if tablet.logShare.isMemoryFull { holdsForMemory = true }
+        let wasFull = exchange(&tablet.logShare.isMemoryFull, with: isFull)
+        if isFull { holdsForMemory = true }
+        if wasFull, !isFull, !tablet.pending.held.isEmpty { tablets.touch(tablet) }
     }
 
     /// Lets tablets write again, for which the flushes of other tablets have freed memory.
     private func endHoldsForMemory() {
         guard exchange(&holdsForMemory, with: false) else { return }
-        for tablet in tablets.all where tablet.logShare.isMemoryFull {
-            noteMemory(of: tablet)
-            if !tablet.logShare.isMemoryFull, !tablet.pending.held.isEmpty { tablets.touch(tablet) }
-        }
+        for tablet in tablets.all where tablet.logShare.isMemoryFull { noteMemory(of: tablet) }
     }
 
-    /// Returns the large tablets that can flush, if all tablets together use too much memory.
-    private func tabletsHoldingMemory() -> [Tablet] {
+    /// Asks the large tablets to flush and to trim, if all tablets together use too much memory.
+    private func wantFlushesForMemory(now: Instant) {
         let memory = allowance.memory
-        guard memory.wantsFlushes else { return [] }
-        return tablets.all.filter {
+        guard memory.wantsFlushes else { return }
+        let wanting = tablets.all.filter {
             // A witness has no memtable, and Rule C7 decides which entries it keeps.
             memory.isLarge($0.logShare.memoryBytes, among: tablets.count) && !$0.isWitness
                 && $0.store.canFreeze
+        }
+        let sizes = wanting.filter(\.needsFlushTurn).map { ($0.id, $0.logShare.memoryBytes) }
+        let chosen = Set(memoryTurns.begin(largestOf: sizes, now: now, isFlushing: isFlushing))
+        for tablet in wanting {
+            let isUrgent = memory.isFull || tablet.trimmer.mode == .everything
+            wantFlush(of: tablet, trimming: isUrgent ? .everything : .forSpace, ifAmong: chosen)
         }
     }
 
