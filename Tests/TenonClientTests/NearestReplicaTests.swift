@@ -99,6 +99,56 @@ import Testing
         #expect(asked(stage) == NodeID(2))
     }
 
+    /// Lets time pass, in which only the nodes 2 and 3 answer. They refuse the first reads.
+    private func serveWithoutNode1(_ stage: inout Stage, refusals: Int, for span: TimeSpan) throws {
+        let (end, point) = (stage.now + span, ReadPoint(tablet: TabletID(2), version: Timestamp(7)))
+        var refusals = refusals
+        while stage.now < end {
+            stage.opened.removeAll { stage.dispatch.links[$0].node == NodeID(1) }
+            try stage.openAll()
+            for sent in stage.sent where stage.dispatch.links[sent.link].node != NodeID(1) {
+                guard case .get = sent.request.body else {
+                    try stage.answer(sent, .directory(Self.directory))
+                    continue
+                }
+                refusals -= 1
+                try stage.answer(
+                    sent,
+                    refusals < 0 ? .value(nil, at: point) : .refusal(Refusal(.unavailable, "old")))
+            }
+            stage.pass(.milliseconds(5))
+        }
+    }
+
+    @Test func `A frozen replica keeps no read from those that have refused it once`() throws {
+        var stage = try stage(at: "city=b,dc=b2")
+        let first = try ask(&stage)
+        try serveWithoutNode1(&stage, refusals: 2, for: .seconds(1))
+        #expect(throws: Never.self) { try #require(stage.ended[first]).get() }
+        // The client now knows of the silence, and loses no more time on it.
+        let second = try ask(&stage)
+        try serveWithoutNode1(&stage, refusals: 2, for: .milliseconds(50))
+        #expect(throws: Never.self) { try #require(stage.ended[second]).get() }
+    }
+
+    @Test func `A replica that was silent gets the read when it is back`() throws {
+        var stage = try stage(at: "city=b,dc=b2")
+        _ = try ask(&stage)
+        try serveWithoutNode1(&stage, refusals: .max, for: .seconds(30))
+        for link in stage.dispatch.links.indices where stage.dispatch.links[link].isOpening {
+            stage.lose(link, "timed out")
+        }
+        stage.pass(.seconds(2))
+        (stage.sent, stage.opened) = ([], [])
+        _ = try ask(&stage)
+        for _ in 0..<10 where asked(stage) != NodeID(1) {
+            if asked(stage) != nil { try refuse(&stage) }
+            stage.pass(.milliseconds(10))
+            try stage.openAll()
+        }
+        #expect(asked(stage) == NodeID(1))
+    }
+
     @Test func `Whoever does not say where it stands asks some other than the leader`() throws {
         var stage = try stage(at: "")
         for _ in 0..<20 {

@@ -53,6 +53,14 @@ import Testing
         #expect(network.dispatch.links.count <= 7)
     }
 
+    @Test func `the complaint about a tunnel names the silent node, not the entry`() throws {
+        var direct = try Stage().dispatch.links[0]
+        direct.assign(to: NodeID(1))
+        _ = direct.openIfNeeded(asDetour: true, at: .zero)
+        let tunnel = Link(tunnelTo: NodeID(1), through: try Stage().dispatch.links[1].endpoint)
+        #expect([direct, tunnel].complaint(about: 1) == "10.0.0.1:1 does not answer")
+    }
+
     @Test func `a node of an earlier release is asked for no tunnel`() {
         let network = balanced()
         network.offersTunnels = false

@@ -236,8 +236,8 @@ struct PendingCall {
     /// The size of an answer that did not fit into the ``AnswerClaim``, and the bytes that the claim
     /// has counted for the next attempt.
     var answerBytes: (dropped: Int32, counted: Int32) = (0, 0)
-    /// The nodes that have refused this stale read. The list is cleared when no other replica is
-    /// left.
+    /// The nodes that have refused this stale read. The list is cleared when only silent replicas
+    /// are left.
     var asked: [NodeID] = []
     /// The number of a request for the directory. If the call's keyspace or node is still missing
     /// after this request, the call fails. Nil while nothing is missing.

@@ -68,8 +68,11 @@ extension [Link] {
     /// Returns the problem of a link, for an error message. A tunnel names the direct path's
     /// problem, which the user can repair.
     func complaint(about link: Int) -> String {
-        let direct = first { !$0.isTunnel && $0.node == self[link].node && !$0.problem.isEmpty }
-        return (self[link].isTunnel ? direct ?? self[link] : self[link]).complaint
+        guard self[link].isTunnel else { return self[link].complaint }
+        let direct = filter { !$0.isTunnel && $0.node == self[link].node }
+        return direct.first { !$0.problem.isEmpty }?.complaint
+            ?? direct.first { $0.isDoubtful }.map { "\($0.endpoint) does not answer" }
+            ?? self[link].complaint
     }
 }
 
