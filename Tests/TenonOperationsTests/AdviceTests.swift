@@ -110,7 +110,8 @@ struct AdviceTests {
             try stage.give(.alterKeyspace(name: name, settings))
         case .acceptClock:
             for node in 1...5 { #expect(cluster.ask(node, .acceptClock) == .done) }
-        case .addNode, .replace, .resumeRestore, .look: Issue.record("no cure: \(remedy)")
+        case .addNode, .undrain, .replace, .resumeRestore, .look:
+            Issue.record("no cure: \(remedy)")
         }
     }
 

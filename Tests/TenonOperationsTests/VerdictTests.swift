@@ -59,6 +59,23 @@ import Testing
         #expect(findings()[0].text == "k: 4 of 5 copies work, because the disk hangs on n2")
     }
 
+    @Test mutating func `a drained node that could take a copy is the first remedy`() {
+        func remedies() -> [Remedy]? { findings().first { $0.kind == .moveBlocked }?.remedies }
+        directory.obstacles = [
+            MoveObstacle(.noNode, keyspace: Sample.keyspace, node: NodeID(2), tablet: TabletID(2))
+        ]
+        directory.tablets[0].voters.removeLast()
+        directory.nodes[0].state = .draining
+        #expect(remedies() == [.addNode], "this node has a copy already")
+        directory.nodes[4].state = .draining
+        #expect(remedies() == [.undrain(node: "n5"), .addNode])
+        directory.keyspaces[0].options.onlyIn = ["elsewhere"]
+        #expect(remedies() == [.addNode], "the keyspace may not use this node")
+        directory.keyspaces[0].options.onlyIn = nil
+        directory.nodes[0].yieldMajority()
+        #expect(remedies() == [.addNode], "the move is part of the drain")
+    }
+
     @Test mutating func `obstacles and missing tablets are findings`() {
         directory.obstacles = [
             MoveObstacle(.noSpace, keyspace: Sample.keyspace, node: NodeID(2), tablet: TabletID(2))

@@ -174,7 +174,7 @@ struct KeyspaceFindings {
             Finding(
                 kind: .moveBlocked, keyspaces: [directory.label(of: obstacle.keyspace)],
                 nodes: check.names(of: [obstacle.node]), reason: obstacle.reason(in: directory),
-                remedies: [obstacle.remedy(in: directory)])
+                remedies: obstacle.remedies(in: directory))
         }
     }
 }

@@ -5,7 +5,8 @@ package import TenonWire
 extension MoveObstacle {
     /// Returns the obstacle and its remedy as a sentence, for commands that wait for a move.
     package func text(in directory: Directory) -> String {
-        "\(directory.label(of: keyspace)): \(reason(in: directory)): \(remedy(in: directory).text)"
+        let steps = remedies(in: directory).map(\.text).joined(separator: ", or ")
+        return "\(directory.label(of: keyspace)): \(reason(in: directory)): \(steps)"
     }
 
     /// Returns the tablets that wait, and the cause.
@@ -24,15 +25,27 @@ extension MoveObstacle {
         }
     }
 
-    /// Returns the step that removes the obstacle.
-    func remedy(in directory: Directory) -> Remedy {
+    /// Returns the steps that remove the obstacle, the cheapest first.
+    func remedies(in directory: Directory) -> [Remedy] {
         switch cause {
-        case .noNode: .addNode
-        case .noSpace: .freeSpace([])
-        case .noQuorum, .notStarted: .start([])
-        case .noProgress: .checkHost(nodeName(in: directory).map { [$0] } ?? [])
-        default: .look(["repair", "status"])
+        case .noNode: drainedNodes(in: directory).prefix(1).map(Remedy.undrain) + [.addNode]
+        case .noSpace: [.freeSpace([])]
+        case .noQuorum, .notStarted: [.start([])]
+        case .noProgress: [.checkHost(nodeName(in: directory).map { [$0] } ?? [])]
+        default: [.look(["repair", "status"])]
         }
+    }
+
+    /// Returns the drained nodes that may have a copy of the tablet, and have none. If the move is
+    /// part of a drain, an undrain is no remedy.
+    private func drainedNodes(in directory: Directory) -> [String] {
+        guard let keyspace = directory.keyspace(keyspace),
+            let tablet = directory.tablets.first(where: { $0.id == tablet }),
+            !tablet.voters.contains(where: { directory.node($0.node)?.yieldsMajority == true })
+        else { return [] }
+        let members = Set((tablet.voters + tablet.learners).map(\.node))
+        return directory.nodes.filter { $0.state == .draining && !members.contains($0.id) }
+            .filter { !$0.isWitness && keyspace.admits($0) }.map(\.name)
     }
 
     private func nodeName(in directory: Directory) -> String? {

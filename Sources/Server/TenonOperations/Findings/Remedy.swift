@@ -11,6 +11,7 @@ package enum Remedy: Hashable, Sendable {
     /// Repair the disks, the processors or the links of the nodes.
     case checkHost([String])
     case addNode
+    case undrain(node: String)
     case replace(node: String)
     /// Let one site acknowledge writes alone (Rule C13).
     case lift(keyspace: String)
@@ -29,6 +30,7 @@ package enum Remedy: Hashable, Sendable {
     package var command: [String]? {
         switch self {
         case .start, .freeSpace, .checkHost, .addNode: nil
+        case .undrain(let node): ["node", "undrain", node]
         case .replace(let node): ["node", "replace", node, "NEW"]
         case .lift(let name): ["keyspace", "alter", name, "--ack", "majority", "--force"]
         case .recover(let lost):
@@ -54,6 +56,7 @@ package enum Remedy: Hashable, Sendable {
             "check the disk, the processor and the links of "
                 + (nodes.isEmpty ? "the node" : nodes.listed)
         case .addNode: "add a node"
+        case .undrain(let node): "\(node) is drained: when its maintenance is over, run \(line)"
         case .replace(let node): "if \(node) is lost for good, add a node, and run \(line)"
         case .lift: "to write with one site, whose loss then loses writes, run \(line)"
         case .recover:
