@@ -95,6 +95,63 @@ struct CommandPartTests {
         #expect(last["from64"] == "/w==" && last["to"] == .null)
     }
 
+    @Test func `a verification ends with the faults of each node`() {
+        let tablets = [(2, 1), (3, 5), (4, 1)].map { (id: UInt64, digest: UInt64) in
+            TabletVerification(
+                tablet: TabletID(id), version: Version(7), scanned: 1, items: 1, isSplit: false,
+                replicas: [
+                    .init(node: "n1", digest: 1, problem: ""),
+                    .init(node: "n2", digest: nil, problem: "unreachable: attempt \(id)"),
+                    .init(node: "n3", digest: digest, problem: ""),
+                ])
+        }
+        #expect(
+            Verify.faults(of: tablets) == [
+                "n2: unreachable (tablet 2 and 2 more)", "n3: DIFFERS (tablet 3)",
+            ])
+    }
+
+    @Test func `without a scan, the replica that differs from the others is named`() {
+        let replicas = zip(["n1", "n2", "n3"], [UInt64(5), 1, 1]).map {
+            TabletVerification.Replica(node: $0, digest: $1, problem: "")
+        }
+        let tablet = TabletVerification(
+            tablet: TabletID(2), version: Version(7), scanned: nil, items: 0, isSplit: false,
+            replicas: replicas)
+        #expect(Verify.faults(of: [tablet]) == ["n1: DIFFERS (tablet 2)"])
+    }
+
+    @Test func `a node is absent while the cluster has lost it, after a grace`() {
+        let nodes = [1, 2].map { (number: UInt32) in
+            Directory.Node(id: NodeID(number), name: "n\(number)", address: "", locality: "")
+        }
+        var (absent, now) = (AbsentNodes(), ContinuousClock.now)
+        /// The second node never answers the client.
+        func names(after pause: Duration, isHeard: Bool = false, firstAnswers: Bool = true)
+            -> [String]
+        {
+            var status = NodeStatus(
+                node: NodeID(1), name: "n1", cluster: ClusterID(high: 1, low: 1),
+                boot: BootNumber(1), epoch: Epoch(1), state: "serving")
+            status.peers = [
+                .init(node: NodeID(2), isConnected: true, roundTripMicroseconds: 1, problem: "")
+            ]
+            status.peers[0].isAnswering = isHeard
+            now += pause
+            let answers = zip(nodes, [firstAnswers ? status : nil, nil]).map {
+                StatusReport.Node(node: $0, status: $1, problem: "")
+            }
+            absent.update(from: StatusReport(answers), at: now)
+            return absent.all.map(\.node.name)
+        }
+        #expect(names(after: .zero) == [])
+        #expect(names(after: AbsentNodes.grace) == ["n2"])
+        #expect(names(after: .zero, firstAnswers: false) == [])
+        #expect(names(after: .zero) == ["n2"])
+        #expect(names(after: .zero, isHeard: true) == [])
+        #expect(names(after: AbsentNodes.grace) == [])
+    }
+
     @Test("A digest that an election may have lost is ordered again, until one is made")
     func digestOrder() {
         func report(term: UInt64, digestedAt version: UInt64) -> StatusReport {

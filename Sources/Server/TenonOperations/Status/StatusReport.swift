@@ -39,11 +39,15 @@ package struct StatusReport: Sendable {
 
     /// Requests the status of every node in the directory, all at the same time.
     ///
-    /// - Parameter awaitsLosses: whether to ask again if only the client misses a node. The other
-    ///   nodes may not have noticed yet that the node has just failed.
-    package init(asking client: TenonClient, awaitsLosses: Bool = true) async throws(TenonError) {
+    /// - Parameters:
+    ///   - awaitsLosses: whether to ask again if only the client misses a node. The other nodes
+    ///     may not have noticed yet that the node has just failed.
+    ///   - spared: silent nodes of an earlier report, which count as silent without a new wait.
+    package init(asking client: TenonClient, awaitsLosses: Bool = true, sparing spared: [Node] = [])
+        async throws(TenonError)
+    {
         var directory = try await client.describe()
-        var nodes = try await Self.ask(directory.nodes, client)
+        var nodes = try await Self.ask(directory.nodes, client, sparing: spared)
         let silent = Set(nodes.filter { $0.status == nil }.map(\.node.id))
         if awaitsLosses, !silent.isEmpty, !silent.isSubset(of: nodes.lost) {
             try? await Task.sleep(for: Self.noticeTime)
@@ -64,11 +68,14 @@ package struct StatusReport: Sendable {
         self.init(nodes, in: directory)
     }
 
-    private static func ask(_ nodes: [Directory.Node], _ client: TenonClient)
-        async throws(TenonError) -> [Node]
-    {
+    private static func ask(
+        _ nodes: [Directory.Node], _ client: TenonClient, sparing spared: [Node] = []
+    ) async throws(TenonError) -> [Node] {
         let answers = await client.askEach(nodes) { node throws(TenonError) in
-            try await client.status(of: node.id)
+            if let earlier = spared.first(where: { $0.node.id == node.id }) {
+                throw TenonError(.unavailable, .notApplied, earlier.problem)
+            }
+            return try await client.status(of: node.id)
         }
         try answers.requireAnyRight()
         return zip(nodes, answers).map { node, answer in

@@ -26,13 +26,15 @@ struct TabletVerification: Sendable {
     let isSplit: Bool
     let replicas: [Replica]
 
-    /// The digest that all replicas must have.
-    private var expected: UInt64 { scanned ?? replicas.compactMap(\.digest).first ?? 0 }
+    /// The digest that all replicas must have: that of the scan, or else the most frequent one.
+    private var expected: UInt64 {
+        let digests = replicas.compactMap(\.digest)
+        func frequency(of digest: UInt64) -> Int { digests.count { $0 == digest } }
+        return scanned ?? digests.max { frequency(of: $0) < frequency(of: $1) } ?? 0
+    }
 
     /// Whether every replica is whole and has the expected digest.
-    var holds: Bool {
-        replicas.allSatisfy { $0.digest == expected && $0.problem.isEmpty }
-    }
+    var holds: Bool { replicas.allSatisfy { fault(of: $0) == nil } }
 
     /// Whether the tablet was split, moved or dropped during the verification. The replicas and the
     /// scan can then have different keys.
@@ -67,12 +69,12 @@ extension TabletVerification {
             result = try await TabletVerification(
                 of: tablet, in: directory, asking: client, patience: patience, pace: pace)
         } catch {
-            if try await client.describe().servesSameKeys(as: tablet) { throw error }
+            if try await pace.directory().servesSameKeys(as: tablet) { throw error }
             return nil
         }
         guard !result.holds else { return result }
         // A difference proves nothing if the tablet has changed: the caller verifies it again.
-        return result.isOutdated(in: try await client.describe(), since: tablet) ? nil : result
+        return result.isOutdated(in: try await pace.directory(), since: tablet) ? nil : result
     }
 
     /// Orders the content digests, waits for the replicas, and scans the tablet at the same
@@ -95,15 +97,13 @@ extension TabletVerification {
         var silences = 0
         var nextLook = TabletVerification.firstLookSeconds
         while watch.seconds < limit {
-            let isSilent = report.hasSilentReplica(of: descriptor)
+            let isSilent = report.hasSilentReplica(of: descriptor, except: await pace.absentNodes)
             let isAskedAgain = isSilent && silences < TabletVerification.silencesMax
             guard !report.isDigested(descriptor, after: before) || isAskedAgain else { break }
             if isSilent { silences += 1 }
             if watch.seconds >= nextLook {
                 nextLook = watch.seconds * 2
-                if let later = try? await client.describe(), later.version >= directory.version,
-                    !later.servesSameKeys(as: descriptor)
-                {
+                if let later = try? await pace.directory(), !later.servesSameKeys(as: descriptor) {
                     throw TenonError(
                         .unavailable, .notApplied, "tablet \(descriptor.id) has other keys now")
                 }
@@ -199,13 +199,17 @@ extension TabletVerification {
         ]
         return [scan]
             + replicas.map { replica in
-                let verdict = replica.digest == expected ? "equal" : "DIFFERS"
-                return [
+                [
                     "\(tablet)", replica.node, "\(version)",
                     replica.digest.map { hexadecimal($0, digits: 16) } ?? "-", "",
-                    replica.problem.isEmpty ? verdict : replica.problem,
+                    fault(of: replica) ?? "equal",
                 ]
             }
+    }
+
+    /// Returns what is wrong with a replica; nil if it is whole and equal.
+    func fault(of replica: Replica) -> String? {
+        replica.problem.isEmpty ? (replica.digest == expected ? nil : "DIFFERS") : replica.problem
     }
 }
 
@@ -252,8 +256,10 @@ extension StatusReport {
     }
 
     /// Whether a voter with data is on a node that does not answer.
-    fileprivate func hasSilentReplica(of tablet: TabletDescriptor) -> Bool {
-        let members = Set(tablet.voters.withData.map(\.node))
+    fileprivate func hasSilentReplica(of tablet: TabletDescriptor, except absent: Set<NodeID>)
+        -> Bool
+    {
+        let members = Set(tablet.voters.withData.map(\.node)).subtracting(absent)
         return nodes.contains { members.contains($0.node.id) && $0.status == nil }
     }
 

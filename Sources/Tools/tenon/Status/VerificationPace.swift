@@ -3,7 +3,7 @@ import TenonCore
 import TenonOperations
 import TenonWire
 
-/// Lets the verifications of several tablets share the line and the status of the nodes.
+/// Lets the verifications of several tablets share the line, the status and the directory.
 actor VerificationPace {
     /// The largest number of tablets that are verified at the same time.
     static let tabletsMax = 32
@@ -14,23 +14,33 @@ actor VerificationPace {
     /// The window for the pages of all scans.
     nonisolated let window = ReadWindow()
     private let client: TenonClient
-    /// The newest question for the status, and whether it is still unsent.
-    private var question: (task: Task<StatusReport, any Error>, isUnsent: Bool)?
+    private let statuses = SharedQuestion<StatusReport>()
+    private let directories = SharedQuestion<Directory>()
+    private var absent = AbsentNodes()
 
     /// Creates the pace of the verifications through `client`.
     init(asking client: TenonClient) { self.client = client }
 
+    /// The nodes that no verification should wait for.
+    var absentNodes: Set<NodeID> { Set(absent.all.map(\.node.id)) }
+
     /// Returns a status that is newer than this call. Callers share a question, because each
     /// answer lists all tablets.
     func status() async throws -> StatusReport {
-        if let question, question.isUnsent { return try await question.task.value }
-        let task = Task { [earlier = question?.task] in
-            _ = await earlier?.result
-            question?.isUnsent = false
-            return try await StatusReport(asking: client, awaitsLosses: false)
-        }
-        question = (task, true)
-        return try await task.value
+        try await statuses.answer { try await self.askForStatus() }
+    }
+
+    private func askForStatus() async throws -> StatusReport {
+        let report = try await StatusReport(
+            asking: client, awaitsLosses: false, sparing: absent.all)
+        absent.update(from: report, at: .now)
+        return report
+    }
+
+    /// Returns a new directory. It is not older than the one by which the client routes its calls,
+    /// although a single node's can be.
+    func directory() async throws -> Directory {
+        try await directories.answer { [client] in try await client.describe(notBefore: .zero) }
     }
 
     /// Divides tablets into groups that are verified one after the other.

@@ -109,6 +109,23 @@ struct Verify: AsyncParsableCommand {
             ? "all replicas have the same data" : "NOT VERIFIED: see the rows that are not equal"
         return TextTable(
             header: ["tablet", "who", "version", "content digest", "items", "verdict"], rows: rows
-        ).description + "\n" + verdict
+        ).description + "\n" + (faults(of: tablets) + [verdict]).joined(separator: "\n")
+    }
+
+    /// Returns a line for each node and kind of fault. The table can have thousands of rows.
+    static func faults(of tablets: [TabletVerification]) -> [String] {
+        var found: [String: [TabletID]] = [:]
+        for tablet in tablets {
+            for replica in tablet.replicas {
+                guard let kind = tablet.fault(of: replica)?.prefix(while: { $0 != ":" }) else {
+                    continue
+                }
+                found["\(replica.node): \(kind)", default: []].append(tablet.tablet)
+            }
+        }
+        return found.sorted { $0.key < $1.key }.map { fault, tablets in
+            let more = tablets.count > 1 ? " and \(tablets.count - 1) more" : ""
+            return Console.field("\(fault) (tablet \(tablets[0])\(more))")
+        }
     }
 }
