@@ -197,6 +197,23 @@ struct StoreBehaviourTests {
         #expect(rig.store.mayWrite())
     }
 
+    @Test func `a store that waits for its turn takes writes until level 0 is full`() throws {
+        let rig = try storeWithLargeLevelOne()
+        (rig.configuration.levelZeroTablesSlow, rig.configuration.levelZeroTablesStall) = (6, 8)
+        try rig.reopen()
+        var states: [(urgency: CompactionUrgency?, mayWrite: Bool)] = []
+        for version in UInt64(9_001)...9_005 {
+            for key: Bytes in ["a", "z"] { rig.store.put(.user(key), "1", at: Timestamp(version)) }
+            try rig.flush(index: version)
+            #expect(rig.store.nextJob(hasTurn: false) == nil)
+            states.append((rig.store.waitingCompaction, rig.store.mayWrite()))
+        }
+        #expect(states.map(\.urgency) == [nil, nil, .pressing, .pressing, .pressing])
+        #expect(states.map(\.mayWrite) == [true, true, true, true, false])
+        try rig.settle()
+        #expect(rig.store.waitingCompaction == nil && rig.store.mayWrite())
+    }
+
     @Test func `a compaction without room on the disk writes nothing`() throws {
         let rig = try StoreRig(SimulatedDisk(seed: 1), .small)
         for index in UInt64(1)...3 {

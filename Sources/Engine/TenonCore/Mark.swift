@@ -171,6 +171,7 @@ package enum Mark: Int, CaseIterable, Sendable {
     case archiveFoundDamaged
     case archiveDropped
     case jobAwaitedKey
+    case compactionAwaitedTurn
     case tabletsRanSideBySide
     case restoreReadFailed
     case electionOfDamagedRefused

@@ -92,6 +92,9 @@ package struct NodeConfiguration: Sendable {
     package var store = StoreConfiguration()
     /// The number of background jobs that the server or the simulator runs at a time.
     package var laneWidths = LaneWidths()
+    /// The number of compactions at a time, unless their lane is wider. Tablets with a deep level 0
+    /// get as many again.
+    package var compactionTurns = 16
     /// The standard ``workerThreshold``: work of about the time that sleeping threads need to wake.
     package static let standardWorkerThreshold = 32
     /// The commands and look-ups from which a turn uses ``Workers``, not counting those of its

@@ -34,6 +34,13 @@ package enum StoreJobKind: Sendable, Hashable {
     case snapshotInstall
 }
 
+/// How much a compaction suffers from a delay.
+package enum CompactionUrgency: Sendable {
+    case usual
+    /// Level 0 is so deep that writes will soon have to wait.
+    case pressing
+}
+
 /// Blocking work of a store, which runs outside the event loop in slices.
 ///
 /// Only one thread at a time runs a job, but each slice can run on a different thread. Several jobs
@@ -59,8 +66,8 @@ package enum StoreJobProgress: Sendable {
     /// The job has more work. Call `runSlice` again.
     case more
     /// The new tables are durable, but no manifest names them yet. Pass the job to
-    /// ``Store/queueForManifest(_:)``. Continue the job when ``Store/nextJob(canBegin:)`` returns
-    /// the job.
+    /// ``Store/queueForManifest(_:)``. Continue the job when
+    /// ``Store/nextJob(canBegin:hasTurn:)`` returns the job.
     case needsManifest
     /// The result is durable. Pass the result to ``Store/install(_:)`` on the event loop.
     case finished(StoreJobResult)

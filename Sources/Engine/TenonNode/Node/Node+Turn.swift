@@ -77,6 +77,7 @@ extension Node {
             monitor.runRound(now: now)
         }
         snapshots.update(now: now)
+        space.continueCompactions(now: now) { visits.carryOut($0, of: $1) }
         space.continueReclaiming { visits.carryOut($0, of: $1) }
         if tablets.grantLargeEntry() { loop.wantTurn() }
     }

@@ -216,6 +216,7 @@ final class TabletVisits: NodeComponent {
             removals.tellRemoved(tablet.id, member, provedBy: configuration)
         }
         if output.isContentDigestDone { owner.comparisons.contentDigestDone(tablet) }
+        if output.wantsCompaction { space.queueCompaction(of: tablet) }
         if output.wantsTurn {
             wantTurn()
             tablets.touch(tablet)

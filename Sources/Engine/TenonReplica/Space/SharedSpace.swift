@@ -20,6 +20,7 @@ package final class SharedSpace {
     private var reclaiming: ReclaimQueue
     /// Each shortage has its own turns, so that neither waits behind the tablets of the other.
     private var (logTurns, memoryTurns) = (FlushTurns(), FlushTurns())
+    private var compactions: CompactionTurns
     /// Whether some tablet may hold its writes for lack of memory.
     private var holdsForMemory = false
     /// The number of equal parts into which the budgets are divided.
@@ -32,6 +33,8 @@ package final class SharedSpace {
         allowance = LogAllowance(memoryBytesMax: configuration.writeMemoryBytesMax)
         reserve = DiskReserve(configuration.store)
         reclaiming = ReclaimQueue(configuration, now: now)
+        compactions = CompactionTurns(
+            width: max(configuration.compactionTurns, configuration.laneWidths[.bulk]))
     }
 
     /// Whether the log takes only records that free space.
@@ -58,6 +61,7 @@ package final class SharedSpace {
             tablet.trimmer.retainedBytes = configuration.retainedLogBytes / parts
             tablet.scrub.bytesPerSecond = configuration.scrubBytesPerSecond / parts
             tablet.reads.watches.recentBytesMax = watched
+            tablet.storeWork.needsTurns = parts > compactions.width
         }
     }
 
@@ -380,6 +384,26 @@ package final class SharedSpace {
         tablets.checkLedRests()
     }
 
+    /// Notes that a tablet waits for a turn to compact.
+    package func queueCompaction(of tablet: Tablet) {
+        if let urgency = tablet.store.waitingCompaction { compactions.add(tablet.id, urgency) }
+    }
+
+    /// Starts the compactions whose turn has come.
+    package func continueCompactions(now: Instant, take: (TabletOutput, Tablet) -> Void) {
+        for _ in 0..<compactions.width {
+            let next = compactions.takeNext { tablets.peek($0)?.store.isCompacting == true }
+            guard let next else { return }
+            guard let tablet = tablets.peek(next) else { continue }
+            var output = TabletOutput()
+            tablet.startStoreWork(now: now, hasTurn: true, into: &output)
+            guard !output.isEmpty else { continue }
+            take(output, tablet)
+            loop.wantTurn()
+        }
+        loop.wantTurn()
+    }
+
     /// Starts the next flushes, surveys and purges. A flush that fails for lack of space delays
     /// none of them, because a purge may be its way out.
     package func continueReclaiming(take: (TabletOutput, Tablet) -> Void) {
@@ -391,7 +415,8 @@ package final class SharedSpace {
             // A review changes the figures of the garbage, also if no work follows.
             census.enqueue(tablet)
             guard tablet.problem == nil, !tablet.applying.isPaused,
-                !tablet.storeWork.isReserved, let step = tablet.store.nextReclaimStep()
+                !tablet.storeWork.isReserved, !wouldCostTurn(of: tablet.store),
+                let step = tablet.store.nextReclaimStep()
             else { continue }
             switch step {
             case .flush:
@@ -404,5 +429,11 @@ package final class SharedSpace {
             loop.wantTurn()
         }
         if reclaiming.hasNext { loop.wantTurn() }
+    }
+
+    /// Whether a purge could make a store miss the turn for which its writes wait. Without disk
+    /// space, the purge comes first.
+    private func wouldCostTurn(of store: Store) -> Bool {
+        store.waitingCompaction == .pressing && !store.awaitsSpace && !reserve.isShort
     }
 }

@@ -15,6 +15,8 @@ struct StoreWork {
     private(set) var isFlushWanted = false
     /// Whether several turns write the sessions into the memtable before a flush.
     var isStaging = false
+    /// Whether the node has so many tablets that compactions take turns (``CompactionTurns``).
+    var needsTurns = false
     /// Whether a snapshot waits for the store, so that no other job may begin.
     private(set) var isReserved = false
     /// The snapshot transfer that needs the current checkpoint; nil if there is no checkpoint.

@@ -10,7 +10,9 @@ import TenonWire
 extension Tablet {
     /// Starts the jobs that the store needs: a flush if the memtable is full or wanted on disk, and
     /// merges beside the flush.
-    func startStoreWork(now: Instant, into output: inout TabletOutput) {
+    ///
+    /// - Parameter hasTurn: whether the node calls because a compaction may begin.
+    func startStoreWork(now: Instant, hasTurn: Bool = false, into output: inout TabletOutput) {
         let mayBegin =
             storeWork.mayBegin(now: now) && (!applying.isPaused || witness.isTakingMetadata)
             && (problem == nil || health.isRebuilding && witness.isTakingMetadata)
@@ -22,7 +24,11 @@ extension Tablet {
             if let job = newTabletJob() { run(job, into: &output) }
         }
         // Jobs under way always continue, because a snapshot may wait for their end.
-        while let job = store.nextJob(canBegin: mayBegin) { run(job, into: &output) }
+        let hasTurn = hasTurn || !storeWork.needsTurns
+        while let job = store.nextJob(canBegin: mayBegin, hasTurn: hasTurn) {
+            run(job, into: &output)
+        }
+        if store.waitingCompaction != nil { output.wantsCompaction = true }
     }
 
     /// Whether the memtable must be frozen as soon as this node's log has all applied entries.

@@ -29,6 +29,8 @@ package struct TabletOutput {
     /// if no checkpoint has ended, or if the job has failed.
     package internal(set) var checkpoint: (key: SnapshotKey, manifest: SnapshotManifest?)?
     package internal(set) var isContentDigestDone = false
+    /// Whether a compaction waits for its turn.
+    package internal(set) var wantsCompaction = false
     /// Whether the members, the key range, the rules floor or the leader have changed, so that the
     /// directory needs a report.
     package var isReportDue = false
@@ -68,6 +70,7 @@ package struct TabletOutput {
             && !isContentDigestDone && !isReportDue && departed.isEmpty && !isNewTabletDue
             && !isSplitDone && !isSnapshotInstalled && !isSnapshotInstallFailed && notices.isEmpty
             && !wantsTurn && halt == nil && commands == 0 && lookUps == 0 && deferred == nil
+            && !wantsCompaction
     }
 
     /// Empties the output for the next tablet. With many tablets, a new output for each visit would

@@ -1,8 +1,8 @@
 package import TenonCore
 
 extension Store {
-    /// Continues with other keys. ``nextJob(canBegin:)`` then rewrites all files that have another
-    /// key than the current key. Running jobs keep their keys.
+    /// Continues with other keys. ``nextJob(canBegin:hasTurn:)`` then rewrites all files that have
+    /// another key than the current key. Running jobs keep their keys.
     package func use(keyring: (any Keyring)?) {
         guard let keyring else { return }
         folder.keyring = keyring.succeeding(folder.currentKey)

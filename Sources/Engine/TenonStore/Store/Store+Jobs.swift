@@ -32,13 +32,16 @@ extension Store {
     /// compaction. Returns nil if there is none. A flush and a compaction may run at the same time.
     /// After each job, the caller calls ``install(_:)`` or ``abandon(_:)``.
     ///
-    /// - Parameter canBegin: Whether a new job may begin. Merges that waited for the manifest
-    ///   continue in any case.
-    package func nextJob(canBegin: Bool = true) -> (any StoreJob)? {
+    /// - Parameters:
+    ///   - canBegin: Whether a new job may begin. Merges that waited for the manifest continue in
+    ///     any case.
+    ///   - hasTurn: Whether a compaction may begin. If not, it becomes the ``waitingCompaction``.
+    package func nextJob(canBegin: Bool = true, hasTurn: Bool = true) -> (any StoreJob)? {
         if let merge = jobsOut.lendManifest() {
             merge.lend(manifest, levels)
             return merge
         }
+        waitingCompaction = nil
         guard canBegin, !jobsOut.isReplacing else { return nil }
         if let frozen, !jobsOut.isFlushing {
             return start(FlushPlan(memtable: frozen.memtable, record: frozen.record))
@@ -49,6 +52,8 @@ extension Store {
             mayHaveForeignTables = false
         }
         if let plan = nextShedPlan() { return start(plan) }
+        if !hasTurn { waitingCompaction = dueCompaction }
+        guard waitingCompaction == nil else { return nil }
         let bytesFree = space.bytesForCompactions
         if let plan = picker.pick(levels, of: userRange, bytesFree: bytesFree, configuration) {
             return start(plan)
@@ -56,6 +61,16 @@ extension Store {
         guard rekeying.mayHaveWork else { return nil }
         return rekeying.pick(levels, key: folder.currentKey, bytesFree: bytesFree).map(start)
     }
+
+    /// The urgency of the next compaction or rewrite; nil if there is certainly none.
+    private var dueCompaction: CompactionUrgency? {
+        if levels.levelZeroDepth >= configuration.levelZeroTablesSlow { return .pressing }
+        let mayRekey = rekeying.mayHaveWork && folder.currentKey != .plain
+        return mayRekey || CompactionPicker.bytesWaiting(levels, configuration) > 0 ? .usual : nil
+    }
+
+    /// Whether a compaction or a purge is under way.
+    package var isCompacting: Bool { jobsOut.isCompacting }
 
     /// Adds a merge to the queue for the manifest, after ``StoreJobProgress/needsManifest``.
     package func queueForManifest(_ job: any StoreJob) {
@@ -72,7 +87,9 @@ extension Store {
     /// Begins a merge, which takes its part of the disk's free space.
     func start(_ plan: any MergePlan) -> MergeJob {
         space.take(plan.bytesNeeded)
-        if plan.kind != .flush { jobsOut.compactionBytes.needed = plan.bytesNeeded }
+        if plan.kind != .flush {
+            (jobsOut.compactionBytes.needed, waitingCompaction) = (plan.bytesNeeded, nil)
+        }
         return MergeJob(plan, makeContext(for: plan.kind))
     }
 
@@ -121,8 +138,8 @@ extension Store {
         historyFloor = max(historyFloor, manifest.historyFloor)
     }
 
-    /// Ends a job that has thrown. The store is unchanged, and ``nextJob(canBegin:)`` returns a new
-    /// job for the same work.
+    /// Ends a job that has thrown. The store is unchanged, and ``nextJob(canBegin:hasTurn:)``
+    /// returns a new job for the same work.
     ///
     /// A job that has not thrown must run to its end, because its manifest may already be on disk.
     package func abandon(_ job: any StoreJob) {

@@ -10,7 +10,7 @@ extension Store {
         /// The store has no entry and no range deletion from the border on.
         case done
         case needsFlush
-        /// ``Store/nextJob(canBegin:)`` returns the jobs.
+        /// ``Store/nextJob(canBegin:hasTurn:)`` returns the jobs.
         case needsJobs
     }
 

@@ -46,6 +46,8 @@ package final class Store {
     var mayHaveForeignTables = false
     /// Whether tables that reach beyond ``userRange`` are rewritten at once (``shed(from:)``).
     var isShedding = false
+    /// The compaction that the last call of ``nextJob(canBegin:hasTurn:)`` has held back.
+    package internal(set) var waitingCompaction: CompactionUrgency?
     /// The jobs that have begun and not ended.
     var jobsOut = RunningJobs()
     var rekeying: Rekeying

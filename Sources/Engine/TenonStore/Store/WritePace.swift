@@ -68,12 +68,14 @@ extension Store {
 
     /// Bytes that may still be written before level 0 has
     /// ``StoreConfiguration/levelZeroTablesStall`` tables. Nil while level 0 has few tables, and
-    /// if no compaction fits on the disk, because writes would then wait in vain.
+    /// if no compaction fits on the disk, because writes would then wait in vain. For the same
+    /// reason, a store that waits for its turn may use up the space before writes stop.
     private var levelZeroSpace: Int? {
         let tables = levels.levelZeroDepth
         guard tables >= configuration.levelZeroTablesSlow, !picker.awaitsSpace else { return nil }
         let left = configuration.levelZeroTablesStall - tables
-        return max(0, left * configuration.memtableBytesMax - memtableBytes)
+        let space = max(0, left * configuration.memtableBytesMax - memtableBytes)
+        return waitingCompaction != nil && space > 0 ? nil : space
     }
 
     /// Records the progress of a job after a slice.

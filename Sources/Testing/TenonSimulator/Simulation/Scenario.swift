@@ -104,6 +104,7 @@ package struct Scenario: Sendable {
                 configuration.balancePatience = .zero
             }
             if let count = setting[.sharedFrom] { configuration.sharedHeartbeatsFrom = count }
+            if let count = setting[.compactionTurns] { configuration.compactionTurns = count }
             if let percent = setting[.archivePercent] {
                 configuration.archivePercent = min(max(0, percent), 100_000)
             }

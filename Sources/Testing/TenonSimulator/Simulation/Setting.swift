@@ -73,6 +73,8 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case sharedFrom = "shared-from"
     /// The trimmed entries that a replica archives, in percent of its tables.
     case archivePercent = "archive-percent"
+    /// The number of compactions that a node runs at a time.
+    case compactionTurns = "compaction-turns"
     /// The length of the load and of the faults, in seconds.
     case spanSeconds = "span-s"
     /// The threads of each lane. With more than one, the nodes also have workers.
