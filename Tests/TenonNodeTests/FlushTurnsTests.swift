@@ -101,7 +101,8 @@ struct `Flush turns` {
             }
             cluster.run(for: .milliseconds(50))
         }
-        #expect(node.tablets.all.count { !$0.store.canFreeze } == width)
+        // Tablets whose writes wait have 16 further turns.
+        #expect(node.tablets.all.count { !$0.store.canFreeze } == width + 16)
         #expect(node.tablets.peek(cluster.tablet(holding: largest))?.store.canFreeze == false)
         #expect((bound..<bound * 3 / 2).contains(node.space.writeMemoryBytes))
         cluster.releaseWritingJobs(of: 1)

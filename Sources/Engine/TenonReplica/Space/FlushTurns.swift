@@ -12,9 +12,13 @@ struct FlushTurns {
     /// The time after which a flush no longer takes a turn, because it may never end.
     private static let patience = TimeSpan.seconds(10)
 
+    private let widthMin: Int
     private var running: [(tablet: TabletID, since: Instant)] = []
     /// The last tablet that got a turn while others had to wait.
     private var last: TabletID?
+
+    /// - Parameter widthMin: the number of turns on a slow disk.
+    init(widthMin: Int = widths.lowerBound) { self.widthMin = widthMin }
 
     /// Returns the tablets of `wanting` that may begin a flush now. The others come first next time.
     mutating func begin(among wanting: [TabletID], now: Instant, isFlushing: (TabletID) -> Bool)
@@ -45,7 +49,7 @@ struct FlushTurns {
         let quick = running.count { now <= $0.since + Self.quickTime && !isFlushing($0.tablet) }
         running.removeAll { !isFlushing($0.tablet) || now >= $0.since + Self.patience }
         // Twice the quick flushes since the last call keep a fast disk busy until the next call.
-        return min(max(2 * quick, Self.widths.lowerBound), Self.widths.upperBound) - running.count
+        return min(max(2 * quick, widthMin), Self.widths.upperBound) - running.count
     }
 
     private mutating func grant(_ chosen: [TabletID], now: Instant) -> [TabletID] {

@@ -20,6 +20,9 @@ package final class SharedSpace {
     private var reclaiming: ReclaimQueue
     /// Each shortage has its own turns, so that neither waits behind the tablets of the other.
     private var (logTurns, memoryTurns) = (FlushTurns(), FlushTurns())
+    /// The turns of tablets whose writes wait for memory. Followers that catch up can keep the
+    /// memory full for long, and are larger.
+    private var heldTurns = FlushTurns(widthMin: 16)
     private var compactions: CompactionTurns
     /// Whether some tablet may hold its writes for lack of memory.
     private var holdsForMemory = false
@@ -210,8 +213,11 @@ package final class SharedSpace {
             memory.isLarge($0.logShare.memoryBytes, among: tablets.count) && !$0.isWitness
                 && $0.store.canFreeze
         }
-        let sizes = wanting.filter(\.needsFlushTurn).map { ($0.id, $0.logShare.memoryBytes) }
-        let chosen = Set(memoryTurns.begin(largestOf: sizes, now: now, isFlushing: isFlushing))
+        let able = wanting.filter(\.needsFlushTurn)
+        let sizes = able.map { ($0.id, $0.logShare.memoryBytes) }
+        var chosen = Set(memoryTurns.begin(largestOf: sizes, now: now, isFlushing: isFlushing))
+        let held = able.filter { !$0.pending.held.isEmpty && !chosen.contains($0.id) }.map(\.id)
+        chosen.formUnion(heldTurns.begin(among: held, now: now, isFlushing: isFlushing))
         for tablet in wanting {
             let isUrgent = memory.isFull || tablet.trimmer.mode == .everything
             wantFlush(of: tablet, trimming: isUrgent ? .everything : .forSpace, ifAmong: chosen)
