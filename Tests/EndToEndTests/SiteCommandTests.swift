@@ -40,6 +40,9 @@ struct SiteCommandTests {
             #expect(try await !old.succeed("node", "list").contains("draining"))
             let drained = try await old.succeed("site", "drain", "shanghai", "--voters", "--json")
             #expect(drained.contains(#""done":true"#))
+            let late = try await old.tenon(
+                "keyspace", "create", "late", "--replicas", "1", "--only-in", "shanghai")
+            #expect(late.exitCode == 0 && late.errors.contains("late need the drained"), "\(late)")
             try await old.succeed("site", "undrain", "shanghai")
             try await old.succeed("put", "a", "1")
             try await old.succeed("backup", "run", "--to", backup, "--once")

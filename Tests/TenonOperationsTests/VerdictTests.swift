@@ -74,6 +74,8 @@ import Testing
         directory.keyspaces[0].options.onlyIn = nil
         directory.nodes[0].yieldMajority()
         #expect(remedies() == [.addNode], "the move is part of the drain")
+        directory.keyspaces[0].options.onlyIn = ["sh", "sz"]
+        #expect(remedies() == [.undrain(node: "n5"), .addNode], "copies must leave bj")
     }
 
     @Test mutating func `obstacles and missing tablets are findings`() {

@@ -36,14 +36,17 @@ extension MoveObstacle {
         }
     }
 
-    /// Returns the drained nodes that may have a copy of the tablet, and have none. If the move is
-    /// part of a drain, an undrain is no remedy.
+    /// Returns the drained nodes that may have a copy of the tablet, and have none. If only a drain
+    /// asks for the move, an undrain is no remedy.
     private func drainedNodes(in directory: Directory) -> [String] {
         guard let keyspace = directory.keyspace(keyspace),
-            let tablet = directory.tablets.first(where: { $0.id == tablet }),
-            !tablet.voters.contains(where: { directory.node($0.node)?.yieldsMajority == true })
+            let tablet = directory.tablets.first(where: { $0.id == tablet })
         else { return [] }
         let members = Set((tablet.voters + tablet.learners).map(\.node))
+        let holders = members.compactMap { directory.node($0) }
+        if holders.contains(where: \.yieldsMajority), holders.allSatisfy(keyspace.admits) {
+            return []
+        }
         return directory.nodes.filter { $0.state == .draining && !members.contains($0.id) }
             .filter { !$0.isWitness && keyspace.admits($0) }.map(\.name)
     }

@@ -62,6 +62,7 @@ extension KeyspaceCommand {
             }
             // The next command may ask another node.
             if let served { await client.awaitDirectory(served.version, on: served.nodes) }
+            for warning in served?.drainWarnings ?? [] { Console.note("warning: \(warning)") }
             print("keyspace \(name) is ready")
         }
     }
