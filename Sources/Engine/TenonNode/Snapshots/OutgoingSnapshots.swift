@@ -137,7 +137,9 @@ final class OutgoingSnapshots: NodeComponent {
         }
         let isLate =
             transfer.isLate(now: now) || transfer.line == .cut && peers.isGone(key.peer) != false
-        if !tablet.isLeader || tablet.problem != nil || isLate {
+        // A removed replica may never answer, and its transfer would keep the room of another.
+        let isNeedless = !tablet.membership.contains(transfer.follower)
+        if !tablet.isLeader || tablet.problem != nil || isLate || isNeedless {
             return giveUp(key, tablet)
         }
         switch transfer.phase {
