@@ -68,7 +68,9 @@ extension Raft {
     private func awaitedVoter(of next: Membership) -> ReplicaID? {
         guard hasCommittedInTerm else { return nil }
         let lagging = leadership.progress.filter {
-            next.incoming.contains($0.member) && $0.match < commit && !isKeepingUp($0)
+            // A voter whose disk hangs still answers, and takes entries.
+            next.incoming.contains($0.member) && $0.match < commit
+                && (!isKeepingUp($0) || $0.isDiskSlow)
         }.map(\.replica)
         return next.canCommit { !lagging.contains($0) } ? nil : lagging.first
     }
