@@ -30,13 +30,10 @@ extension Placement {
             let group = tablets[place...].prefix(place % share == 0 ? share : 0)
             let bytes = group.reduce(0) { min($0 + ($1.bytes ?? 0), CopyReport.bytesMax) }
             do {
-                let level = try planner.rehearse(&tablet, bytes: bytes)
-                if let level, !tablet.followsClusterSize, result.weakened == nil {
-                    result.weakened = (tablet.id, level)
-                }
+                try planner.rehearse(tablet, bytes: bytes, &result)
             } catch {
-                let cause: Obstacle.Cause = error == .noNode ? .noNode : .noSpace
-                let node = planner.leavingNode(of: tablet) ?? NodeID(0)
+                let cause: Obstacle.Cause = error.cause == .noNode ? .noNode : .noSpace
+                let node = error.leaving ?? NodeID(0)
                 // Absent nodes may return, but space does not.
                 if result.obstacle == nil || cause == .noSpace {
                     result.obstacle = Obstacle(tablet: tablet.id, cause: cause, node: node)
@@ -49,22 +46,24 @@ extension Placement {
 }
 
 extension Planner {
-    /// Repairs a tablet step by step, and returns the level of survival that it loses.
-    fileprivate mutating func rehearse(_ tablet: inout Placement.Tablet, bytes: Int) throws(Refused)
-        -> FailureLevel?
-    {
+    /// Repairs a tablet step by step, and records a loss of survival, even if a later step fails.
+    fileprivate mutating func rehearse(
+        _ tablet: Placement.Tablet, bytes: Int, _ result: inout Placement.Rehearsal
+    ) throws(Hindrance) {
         let view = view(of: tablet)
-        var lost: FailureLevel?
+        var tablet = tablet
         // Each step replaces a voter, or reaches the right number.
         for _ in 0...tablet.voters.count {
-            let (wanted, leaving) = (votersWanted(tablet), leavingNode(of: tablet))
-            guard wanted != tablet.voters.count || leaving != nil else { break }
-            let repair = try repaired(tablet, toHave: wanted, view)
-            if leaving.flatMap(node)?.takesWrites == true, repair.care < .levels,
+            let wanted = votersWanted(tablet)
+            guard wanted != tablet.voters.count || leavingNode(of: tablet) != nil else { break }
+            var deadEnds = DeadEnds(kinds)
+            let repair = try repaired(tablet, toHave: wanted, view, &deadEnds)
+            if result.weakened == nil, !tablet.followsClusterSize,
+                repair.leaving.flatMap(node)?.takesWrites == true, repair.care < .levels,
                 case .survivesLess(let level) = judge.objection(
                     to: repair.voters, of: tablet, view, .levels)
             {
-                lost = lost ?? level
+                result.weakened = (tablet.id, level)
             }
             let present = places(tablet.voters)
             for place in repair.voters where !present.contains(place) {
@@ -75,6 +74,5 @@ extension Planner {
             tablet.voters = members(at: repair.voters, of: tablet, &next)
             tablet.nextReplica = next
         }
-        return lost
     }
 }

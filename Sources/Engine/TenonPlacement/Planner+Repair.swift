@@ -9,6 +9,15 @@ extension Planner {
         var voters: [Int]
         /// The survival that the change keeps.
         var care: PlacementJudge.Care
+        /// The leaving node whose voter goes first; nil if all voters may stay.
+        var leaving: NodeID?
+    }
+
+    /// The reason why a tablet gets no ``Repair``.
+    struct Hindrance: Error {
+        var cause: Refused
+        /// The node whose voter cannot leave; nil if all voters may stay.
+        var leaving: NodeID?
     }
 
     /// Begins the changes for leaving nodes and for the number of voters.
@@ -22,22 +31,22 @@ extension Planner {
             }
             let view = view(of: tablet, voters: wanted)
             do {
-                let repair = try deadEnds.search(for: tablet) { () throws(Refused) in
-                    try repaired(tablet, toHave: wanted, view)
-                }
+                let repair = try repaired(tablet, toHave: wanted, view, &deadEnds)
                 if hasTurn(tablet, to: repair.voters) { begin(place, towards: repair.voters) }
             } catch {
                 // The cluster's own choice of more or fewer voters is no need.
                 guard leaving != nil || !tablet.followsClusterSize else { continue }
-                note(error, of: tablet, on: leaving)
+                note(error.cause, of: tablet, on: error.leaving)
             }
         }
     }
 
     /// Returns the node of a voter that must go; nil if all may stay.
     func leavingNode(of tablet: Placement.Tablet) -> NodeID? {
-        tablet.voters.first { node($0.node)?.keepsReplicas != true }?.node
+        tablet.voters.first(where: mustGo)?.node
     }
+
+    private func mustGo(_ voter: Member) -> Bool { node(voter.node)?.keepsReplicas != true }
 
     /// Returns the right number of voters for a tablet.
     mutating func votersWanted(_ tablet: Placement.Tablet) -> Int {
@@ -58,13 +67,48 @@ extension Planner {
 
     /// Returns the next voters of a tablet that should have `wanted` voters.
     ///
+    /// If the voter of one leaving node must wait, it stays, and that of another one goes first.
+    func repaired(
+        _ tablet: Placement.Tablet, toHave wanted: Int, _ view: PolicyLayout,
+        _ deadEnds: inout DeadEnds
+    ) throws(Hindrance) -> Repair {
+        func attempt(without leaving: NodeID?) throws(Refused) -> Repair {
+            try deadEnds.search(for: tablet, leaving: leaving) { () throws(Refused) in
+                try repaired(tablet, toHave: wanted, without: leaving, view)
+            }
+        }
+        let first = leavingNode(of: tablet)
+        var hindrance: Hindrance
+        do {
+            return try attempt(without: first)
+        } catch {
+            hindrance = Hindrance(cause: error, leaving: first)
+        }
+        guard hindrance.cause != .busy else { throw hindrance }
+        var repairs: [Repair] = []
+        for other in tablet.voters.filter(mustGo).dropFirst() {
+            do {
+                repairs.append(try attempt(without: other.node))
+            } catch {
+                guard error > hindrance.cause else { continue }
+                hindrance = Hindrance(cause: error, leaving: other.node)
+            }
+        }
+        repairs.removeAll { repair in !repair.voters.contains { nodes[$0].id == first } }
+        guard let safest = repairs.max(by: { $0.care < $1.care }) else { throw hindrance }
+        return safest
+    }
+
+    /// Returns the next voters of a tablet, if the voter on the node `leaving` goes first.
+    ///
     /// The change keeps as much survival as the nodes can keep. If only a node that is absent or
     /// full could keep it, the tablet waits for that node. An operator's order was judged before it
     /// was accepted, so a removal that no node can make up for has been forced.
-    func repaired(_ tablet: Placement.Tablet, toHave wanted: Int, _ view: PolicyLayout)
-        throws(Refused) -> Repair
-    {
-        let (leaving, present) = (leavingNode(of: tablet), tablet.voters.count)
+    private func repaired(
+        _ tablet: Placement.Tablet, toHave wanted: Int, without leaving: NodeID?,
+        _ view: PolicyLayout
+    ) throws(Refused) -> Repair {
+        let present = tablet.voters.count
         var cares: [PlacementJudge.Care] = [.levels, .promised, .forced]
         if leaving == nil { cares = wanted < present ? [.promised, .forced] : [.promised] }
         var recovered = self
@@ -77,7 +121,8 @@ extension Planner {
         for care in cares {
             for count in counts {
                 do {
-                    return Repair(voters: try voters(count, for: tablet, view, care), care: care)
+                    let next = try voters(count, for: tablet, without: leaving, view, care)
+                    return Repair(voters: next, care: care, leaving: leaving)
                 } catch {
                     failure = max(failure, error)
                 }
@@ -85,7 +130,7 @@ extension Planner {
             // A copy on a lost node is worth nothing, so any other node is better than a wait.
             if let leaving, node(leaving)?.isAlive != true, failure != .busy { continue }
             for count in counts
-            where (try? recovered.voters(count, for: tablet, view, care)) != nil {
+            where (try? recovered.voters(count, for: tablet, without: leaving, view, care)) != nil {
                 throw failure
             }
         }
@@ -98,14 +143,16 @@ extension Planner {
     /// voters. Missing voters are added together, because an even number of voters survives no more
     /// losses than the next lower odd number.
     private func voters(
-        _ count: Int, for tablet: Placement.Tablet, _ view: PolicyLayout,
+        _ count: Int, for tablet: Placement.Tablet, without leaving: NodeID?, _ view: PolicyLayout,
         _ care: PlacementJudge.Care
     ) throws(Refused) -> [Int] {
         let present = places(tablet.voters)
         var staying = present.filter { nodes[$0].keepsReplicas }
         guard staying.count < count else { return try best(count, of: staying, tablet, view, care) }
         // If no node can replace a leaving voter, the voter stays. Fewer copies would be worse.
-        let going = present.filter { !nodes[$0].keepsReplicas }.prefix(count - staying.count)
+        let others = present.filter { !nodes[$0].keepsReplicas && nodes[$0].id != leaving }
+        let going = (present.filter { nodes[$0].id == leaving } + others)
+            .prefix(count - staying.count)
         staying += going.dropFirst()
         while staying.count < count - 1 {
             let able = candidates(beside: staying, replacing: nil, view)
