@@ -52,6 +52,17 @@ struct SitePlanTests {
         #expect(try directory.rehearsing(.site(switchOver)).forecast().drainWarnings == [])
     }
 
+    @Test func `a drain advises --voters only if the voters may leave`() throws {
+        func advice(_ settings: KeyspaceSettings) throws -> String {
+            let directory = try bank.founded().altered(settings.led(in: "a"))
+            return try SiteReport(rehearsing: SiteOrder(.drain, "a"), in: directory)
+                .obstacles.joined()
+        }
+        #expect(try advice(KeyspaceSettings(replicas: 3)).hasSuffix("give --voters"))
+        let confined = try advice(KeyspaceSettings(replicas: 3).only(in: "a"))
+        #expect(confined.contains("because of --only-in") && !confined.contains("--voters"))
+    }
+
     @Test func `a silent remote node is an obstacle`() throws {
         let report = try SiteReport(rehearsing: switchOver, in: bank.founded(), down: [NodeID(7)])
         #expect(report.obstacles.first == "(directory) takes no writes without a: start n7")

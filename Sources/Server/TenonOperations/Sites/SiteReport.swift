@@ -142,18 +142,37 @@ package struct SiteReport {
         case .drainVoters: return stopped.map(remedy)
         case .drain where preparesStop && !stopped.isEmpty: return stopped.map(remedy)
         case .drain:
-            return keyspaces { isInside($0.leader) }.map {
-                "\($0) is still led in \(order.site), because no voter elsewhere can lead: give --voters"
-            }
+            return keyspaces { isInside($0.leader) }.map(leaderRemedy)
         case .remove:
             return keyspaces { $0.everyone.contains { isInside($0.node) } }.map {
-                "\($0) lacks a majority or a node to move to: see `tenon status`"
+                "\(expected.label(of: $0)) lacks a majority or a node to move to: "
+                    + "see `tenon status`"
             }
         }
     }
 
-    private func keyspaces(where isNamed: (TabletDescriptor) -> Bool) -> [String] {
-        Set(expected.tablets.filter(isNamed).map(\.keyspace)).sorted().map(expected.label)
+    private func keyspaces(where isNamed: (TabletDescriptor) -> Bool) -> [KeyspaceID] {
+        Set(expected.tablets.filter(isNamed).map(\.keyspace)).sorted()
+    }
+
+    /// Whether `--only-in` allows no node outside the site, so that no move of voters can help.
+    private func isConfined(_ id: KeyspaceID) -> Bool {
+        guard let keyspace = expected.keyspace(id), !keyspace.onlyIn.isEmpty else { return false }
+        return !expected.nodes.contains {
+            !isInside($0.id) && !$0.isWitness && $0.state != .leaving && keyspace.admits($0)
+        }
+    }
+
+    private func residencyRemedy(for name: String) -> String {
+        "because of --only-in: accept this, or allow a city with "
+            + "`tenon keyspace alter \(name) --only-in …`"
+    }
+
+    private func leaderRemedy(for id: KeyspaceID) -> String {
+        let name = expected.label(of: id)
+        let head = "\(name) is still led in \(order.site)"
+        if isConfined(id) { return "\(head), \(residencyRemedy(for: name))" }
+        return "\(head), because no voter elsewhere can lead: give --voters"
     }
 
     private func remedy(for stopped: TopologyCheck.Keyspace) -> String {
@@ -178,11 +197,12 @@ package struct SiteReport {
         if !hasMajority, !full.isEmpty {
             return "\(head): free space on \(full.map(\.name).listed)"
         }
-        if !hasMajority, order.action == .drain { return "\(head): give --voters" }
+        if !hasMajority, order.action == .drain, !isConfined(stopped.id) {
+            return "\(head): give --voters"
+        }
         let keyspace = expected.keyspace(stopped.id)
         if !hasMajority, keyspace?.onlyIn.isEmpty == false {
-            return
-                "\(head), because of --only-in: accept this, or allow a city with `\(alter) --only-in …`"
+            return "\(head), \(residencyRemedy(for: stopped.name))"
         }
         guard let rule = keyspace?.policy.acknowledgement, rule != .majority, keyspace?.lift == nil
         else {
