@@ -18,6 +18,28 @@ struct KeyEvidenceTests {
         }
     }
 
+    @Test func `a dry run names the node that would not finish`() async throws {
+        try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        try Data(1...32).base64EncodedData().write(to: URL(fileURLWithPath: master))
+        try await TestCluster.with(nodes: 3, options: ["master-key=file:" + master]) { admin in
+            try await admin.succeed("key", "enable")
+            try await admin.succeed("keyspace", "create", "cards")
+            let lost = try await admin.killLeader()
+            let results = [
+                try await admin.tenon("key", "rotate", "--dry-run"),
+                try await admin.tenon("key", "rewrap", "--dry-run"),
+                try await admin.tenon("key", "enable", "--allow-down", "--dry-run"),
+                try await admin.tenon(
+                    "keyspace", "destroy", "cards", "--dry-run", "--out", folder + "/gone.json"),
+            ]
+            for dry in results {
+                #expect(dry.exitCode == 0, "\(dry)")
+                #expect(dry.errors.contains("warning: \(lost) does not answer"), "\(dry)")
+            }
+        }
+    }
+
     private func loseMasterKey(_ admin: TestCluster) async throws {
         try FileManager.default.removeItem(atPath: master)
         #expect(try await admin.tenon("key", "rewrap", "--dry-run").exitCode == 1)

@@ -71,6 +71,7 @@ struct KeyCommand: AsyncParsableCommand {
                     throw InputError("nothing was changed: " + obstacles.joined(separator: "; "))
                 }
                 guard !change.dryRun else {
+                    change.warnOfSilence(among: report.nodes)
                     return change.showIntention(
                         "encrypt the files of \(report.nodes.count) nodes with \(cipher.name)")
                 }
@@ -102,6 +103,7 @@ struct KeyCommand: AsyncParsableCommand {
                 let directory = try await client.encryptedDirectory()
                 if let keyspace { _ = try directory.requireKeyspace(named: keyspace) }
                 guard !change.dryRun else {
+                    await change.warnOfSilence(client)
                     return change.showIntention(
                         "rewrite \(keyspace.map { "the tables of \($0)" } ?? "all files") with "
                             + "new keys on \(directory.nodes.count) nodes")
@@ -146,6 +148,7 @@ struct KeyCommand: AsyncParsableCommand {
                         throw Exit.negative.reporting(
                             "a rewrap would not end: " + obstacles.joined(separator: "; "))
                     }
+                    change.warnOfSilence(among: report.nodes)
                     let count = report.nodes.count
                     return change.showIntention("let \(count) nodes ask for their master key again")
                 }

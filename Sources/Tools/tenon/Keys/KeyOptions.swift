@@ -44,6 +44,20 @@ struct KeyChangeOptions: ParsableArguments {
         print(json ? answer.text : "would \(Console.field(intention))")
     }
 
+    /// Warns of the nodes that would not finish a change, for `--dry-run`.
+    func warnOfSilence(_ client: TenonClient) async {
+        warnOfSilence(among: (try? await StatusReport(asking: client))?.nodes ?? [])
+    }
+
+    /// The same for nodes that were asked already.
+    func warnOfSilence(among nodes: [StatusReport.Node]) {
+        for silent in nodes where silent.status == nil {
+            Console.note(
+                "warning: \(silent.node.name) does not answer, and would finish only when it returns"
+            )
+        }
+    }
+
     /// Gives an order, and shows its progress until the answering nodes have finished.
     func follow(_ order: KeyOrder, _ client: TenonClient) async throws -> EncryptionReport {
         defer { Console.progressEnded() }

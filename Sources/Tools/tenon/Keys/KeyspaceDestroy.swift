@@ -54,6 +54,7 @@ extension KeyspaceCommand {
                 guard !change.dryRun else {
                     let copies = RemainingCopies(of: id, named: name, in: directory, keys: keys)
                     for copy in copies.otherKeyspaces { Console.note("would remain: " + copy) }
+                    await change.warnOfSilence(client)
                     return try await rehearse(id, client)
                 }
                 let report = try await change.follow(.destroy(keyspace: name, id), client)
