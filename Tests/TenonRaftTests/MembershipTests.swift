@@ -259,6 +259,19 @@ import Testing
         #expect(group[1].commit == group[1].lastPosition.index)
     }
 
+    @Test func `a voter stays while the others would wait for the leader's disk`() throws {
+        var group = group()
+        group.stalled = [1]
+        try group[1].restateMembers(now: group.now)
+        group.advance(by: .milliseconds(300))
+        #expect(throws: MembershipChangeError.notCaughtUp(1)) {
+            try group[1].changeMembers(voters: members([1, 3]), learners: [], now: group.now)
+        }
+        group.stalled = []
+        group.advance(by: .milliseconds(100))
+        try group[1].changeMembers(voters: members([1, 3]), learners: [], now: group.now)
+    }
+
     @Test func `a voter stays while the others would wait for a hung disk`() throws {
         var group = group()
         group.stalled = [3]

@@ -67,11 +67,12 @@ extension Raft {
     /// Returns a lagging voter for which all writes would wait under `next`; nil if there is none.
     private func awaitedVoter(of next: Membership) -> ReplicaID? {
         guard hasCommittedInTerm else { return nil }
-        let lagging = leadership.progress.filter {
+        var lagging = leadership.progress.filter {
             // A voter whose disk hangs still answers, and takes entries.
             next.incoming.contains($0.member) && $0.match < commit
                 && (!isKeepingUp($0) || $0.isDiskSlow)
         }.map(\.replica)
+        if writes.durable < commit, isDiskSlow { lagging.append(configuration.replica) }
         return next.canCommit { !lagging.contains($0) } ? nil : lagging.first
     }
 
