@@ -158,6 +158,22 @@ extension ModelCluster {
         }
     }
 
+    @Test func `a lost node that another removal waits for leaves only by force`() throws {
+        var cluster = try ModelCluster(["a/1", "b/1", "c/1", "c/1", "a/1"])
+        try cluster.settle()
+        let (holder, spare): (UInt32, UInt32) =
+            cluster.voters(of: "default").contains(3) ? (3, 4) : (4, 3)
+        #expect(try cluster.give(.remove(node: "n\(holder)", replacement: nil)) == nil)
+        cluster.set(.down, spare)
+        try cluster.settle()
+        try #require(cluster.voters(of: "default").contains(holder))
+        let order = DirectoryOrder.remove(node: "n\(spare)", replacement: nil)
+        let message = try cluster.give(order)?.message ?? ""
+        #expect(message.contains("no longer survive") && message.contains("--force"))
+        try cluster.join(at: "c/1")
+        #expect(try cluster.give(order) == nil)
+    }
+
     @Test func `a removal or a move that costs an unpromised survival needs force`() throws {
         var cluster = try ModelCluster(["a/1", "b/1", "c/1", "a/1"])
         try cluster.settle()

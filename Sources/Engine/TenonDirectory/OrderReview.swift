@@ -61,8 +61,8 @@ struct OrderReview {
     /// Checks that the other nodes can take all voters of the nodes in `leaving`, which have their
     /// new records.
     ///
-    /// A full or absent node has no working copy to lose, so it may always leave. But a node that has
-    /// only just fallen silent may be restarting.
+    /// A full or absent node has no working copy to lose, so it may leave, unless another removal
+    /// waits for it. But a node that has only just fallen silent may be restarting.
     func requireRemoval(of leaving: [Directory.Node], named name: String) throws(Refusal) {
         guard !isForced else { return }
         try requireRemoval(of: leaving, named: name, isAlive: alive.contains)
@@ -82,16 +82,19 @@ struct OrderReview {
     ) throws(Refusal) {
         var after = directory
         after.nodes = after.nodes.map { old in leaving.first { $0.id == old.id } ?? old }
-        var nodes = facts.nodes(of: after) { isAlive($0.id) || $0.state != .leaving }
-        // A node is often slow only for seconds, and the planner waits for it.
-        for place in nodes.indices { nodes[place].health.isSick = false }
+        let nodes = nodesDuringRemovals(in: after, isAlive)
         let working = nodes.filter { node in
             node.isAlive && !node.health.isFull && leaving.contains { $0.id == node.id }
         }
-        guard !working.isEmpty else { return }
+        guard !working.isEmpty else {
+            let earlier = leavingTablets(in: directory)
+            let before = nodesDuringRemovals(in: directory, isAlive)
+            guard !earlier.isEmpty, rehearse(earlier, in: directory, before).weakened == nil
+            else { return }
+            return try requireSurvival(in: rehearse(earlier, in: after, nodes), without: name)
+        }
         // Earlier removals need their space, too.
-        let all = after.nodes.filter { $0.state == .leaving }.map(\.id)
-        let rehearsal = rehearse(tablets(of: after, on: all), in: after, nodes)
+        let rehearsal = rehearse(leavingTablets(in: after), in: after, nodes)
         let force = directory.logic.inForce < .judging ? "" : ", or add --force"
         if let obstacle = rehearsal.obstacle,
             obstacle.cause == .noSpace || working.contains(where: { $0.id == obstacle.node })
@@ -111,12 +114,31 @@ struct OrderReview {
                 "without \(name), too few nodes could hold the copies of "
                     + "\(subject(obstacle.tablet)), because \(cause)\(force)")
         }
+        try requireSurvival(in: rehearsal, without: name)
+    }
+
+    private func leavingTablets(in directory: Directory) -> [TabletDescriptor] {
+        tablets(of: directory, on: directory.nodes.filter { $0.state == .leaving }.map(\.id))
+    }
+
+    private func nodesDuringRemovals(in directory: Directory, _ isAlive: (NodeID) -> Bool)
+        -> [Placement.Node]
+    {
+        var nodes = facts.nodes(of: directory) { isAlive($0.id) || $0.state != .leaving }
+        // A node is often slow only for seconds, and the planner waits for it.
+        for place in nodes.indices { nodes[place].health.isSick = false }
+        return nodes
+    }
+
+    private func requireSurvival(in rehearsal: Placement.Rehearsal, without name: String)
+        throws(Refusal)
+    {
         guard !mayWeaken, let (tablet, level) = rehearsal.weakened else { return }
         throw Refusal(
             .invalid,
             "without \(name), \(subject(tablet)) would no longer survive the loss of a "
-                + "\(Topology(directory.nodes).name(of: level)): add a node in its place first\(force)"
-        )
+                + "\(Topology(directory.nodes).name(of: level)): add a node in its place first, "
+                + "or add --force")
     }
 
     // MARK: Keyspaces
