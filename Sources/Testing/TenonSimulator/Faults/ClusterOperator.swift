@@ -58,7 +58,9 @@ final class ClusterOperator {
         client.start(.direct(order), tablet: .directory, within: ClusterOperator.patience) {
             [self] result in
             isBusy = false
-            if case .answer = result { next() }
+            // An order of unknown outcome can still take effect.
+            if case .notApplied = result { return }
+            next()
         }
     }
 

@@ -1,6 +1,7 @@
 internal import TenonCore
 internal import TenonDirectory
 internal import TenonNode
+internal import TenonRaft
 internal import TenonWire
 
 extension Check {
@@ -91,9 +92,12 @@ final class PlacementChecker {
         guard let leader = cluster.leader(of: .directory).map(cluster.host),
             machines.isSound(leader, now: cluster.now), leader.disk.capacityBytes == nil,
             let record = directory.tablets.first(where: { $0.id == .directory }), !record.isJoint,
-            machines.canWrite(record.voters, in: cluster)
+            machines.canWrite(record.voters, in: cluster), let node = leader.node,
+            let place = (0..<node.probeCount).first(where: { node.probeID($0) == .directory }),
+            // New voters that cannot write cannot record their own change either.
+            machines.canWrite(node.probe(place).membership.incoming, in: cluster)
         else { return nil }
-        return leader.node?.probeServingTerm(of: .directory)
+        return node.probeServingTerm(of: .directory)
     }
 
     // MARK: Versions
