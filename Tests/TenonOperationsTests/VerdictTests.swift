@@ -78,6 +78,17 @@ import Testing
         #expect(remedies() == [.undrain(node: "n5"), .addNode], "copies must leave bj")
     }
 
+    @Test mutating func `a move that may wait for an absent node names it`() {
+        let obstacle = MoveObstacle(
+            .noNode, keyspace: Sample.keyspace, node: NodeID(2), tablet: TabletID(2))
+        directory.repair.nodes = [2, 5].map {
+            .init(id: NodeID($0), troubles: .absent, phase: .unneeded)
+        }
+        #expect(obstacle.remedies(in: directory) == [.start(["n5"]), .addNode])
+        directory.keyspaces[0].options.onlyIn = ["elsewhere"]
+        #expect(obstacle.remedies(in: directory) == [.addNode])
+    }
+
     @Test mutating func `obstacles and missing tablets are findings`() {
         directory.obstacles = [
             MoveObstacle(.noSpace, keyspace: Sample.keyspace, node: NodeID(2), tablet: TabletID(2))

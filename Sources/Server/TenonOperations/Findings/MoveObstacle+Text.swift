@@ -28,12 +28,24 @@ extension MoveObstacle {
     /// Returns the steps that remove the obstacle, the cheapest first.
     func remedies(in directory: Directory) -> [Remedy] {
         switch cause {
-        case .noNode: drainedNodes(in: directory).prefix(1).map(Remedy.undrain) + [.addNode]
+        case .noNode:
+            starts(in: directory) + drainedNodes(in: directory).prefix(1).map(Remedy.undrain)
+                + [.addNode]
         case .noSpace: [.freeSpace([])]
         case .noQuorum, .notStarted: [.start([])]
         case .noProgress: [.checkHost(nodeName(in: directory).map { [$0] } ?? [])]
         default: [.look(["repair", "status"])]
         }
+    }
+
+    /// Returns the start of the absent nodes that the tablet may use, since it can wait for them.
+    private func starts(in directory: Directory) -> [Remedy] {
+        guard let keyspace = directory.keyspace(keyspace) else { return [] }
+        let absent = directory.nodes.filter {
+            $0.state == .serving && $0.id != node && keyspace.admits($0)
+                && directory.repair.troubles(of: $0.id).contains(.absent)
+        }
+        return absent.isEmpty ? [] : [.start(absent.map(\.name))]
     }
 
     /// Returns the drained nodes that may have a copy of the tablet, and have none. If only a drain

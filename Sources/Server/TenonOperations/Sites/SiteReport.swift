@@ -164,7 +164,7 @@ package struct SiteReport {
     }
 
     private func residencyRemedy(for name: String) -> String {
-        "because of --only-in: accept this, or allow a city with "
+        "because of --only-in: accept this, or allow enough nodes elsewhere with "
             + "`tenon keyspace alter \(name) --only-in …`"
     }
 

@@ -73,7 +73,11 @@ struct ClusterStart: AsyncParsableCommand {
 
     @Option(help: "The number of simulated hosts h1, h2, … that the nodes share.")
     var hosts: Int?
-    @Option(help: "A JSON file with nodes and their cities (instead of --nodes).")
+    @Option(
+        help: """
+            A JSON file with nodes and their cities (instead of --nodes). Distances in it enable \
+            fault injection.
+            """)
     var topology: String?
 
     @Option(help: "The port of the first node, or 0 for any free ports (default: 7501).")

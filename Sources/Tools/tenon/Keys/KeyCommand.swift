@@ -71,9 +71,9 @@ struct KeyCommand: AsyncParsableCommand {
                     throw InputError("nothing was changed: " + obstacles.joined(separator: "; "))
                 }
                 guard !change.dryRun else {
-                    change.warnOfSilence(among: report.nodes)
                     return change.showIntention(
-                        "encrypt the files of \(report.nodes.count) nodes with \(cipher.name)")
+                        "encrypt the files of \(report.nodes.count) nodes with \(cipher.name)",
+                        warnings: change.warnOfSilence(among: report.nodes))
                 }
                 try change.conclude(with: await change.follow(.enable(cipher), client))
             }
@@ -103,10 +103,10 @@ struct KeyCommand: AsyncParsableCommand {
                 let directory = try await client.encryptedDirectory()
                 if let keyspace { _ = try directory.requireKeyspace(named: keyspace) }
                 guard !change.dryRun else {
-                    await change.warnOfSilence(client)
                     return change.showIntention(
                         "rewrite \(keyspace.map { "the tables of \($0)" } ?? "all files") with "
-                            + "new keys on \(directory.nodes.count) nodes")
+                            + "new keys on \(directory.nodes.count) nodes",
+                        warnings: await change.warnOfSilence(client))
                 }
                 if directory.custody.recipient == nil,
                     directory.encryption?.exports.isEmpty == false
@@ -148,9 +148,9 @@ struct KeyCommand: AsyncParsableCommand {
                         throw Exit.negative.reporting(
                             "a rewrap would not end: " + obstacles.joined(separator: "; "))
                     }
-                    change.warnOfSilence(among: report.nodes)
-                    let count = report.nodes.count
-                    return change.showIntention("let \(count) nodes ask for their master key again")
+                    return change.showIntention(
+                        "let \(report.nodes.count) nodes ask for their master key again",
+                        warnings: change.warnOfSilence(among: report.nodes))
                 }
                 let before = try await StatusReport(asking: client).nodes.compactMap(\.status)
                 let report = try await change.follow(.rewrap, client)

@@ -39,23 +39,26 @@ struct KeyChangeOptions: ParsableArguments {
     @Flag(help: "Print JSON.") var json = false
 
     /// Prints the result of `--dry-run`.
-    func showIntention(_ intention: String) {
-        let answer: JSON = ["dryRun": true, "would": .string(intention)]
+    func showIntention(_ intention: String, warnings: [String] = []) {
+        let answer: JSON = [
+            "dryRun": true, "would": .string(intention),
+            "warnings": .array(warnings.map(JSON.string)),
+        ]
         print(json ? answer.text : "would \(Console.field(intention))")
     }
 
-    /// Warns of the nodes that would not finish a change, for `--dry-run`.
-    func warnOfSilence(_ client: TenonClient) async {
+    /// Warns of the nodes that would not finish a change, and returns the warnings.
+    func warnOfSilence(_ client: TenonClient) async -> [String] {
         warnOfSilence(among: (try? await StatusReport(asking: client))?.nodes ?? [])
     }
 
     /// The same for nodes that were asked already.
-    func warnOfSilence(among nodes: [StatusReport.Node]) {
-        for silent in nodes where silent.status == nil {
-            Console.note(
-                "warning: \(silent.node.name) does not answer, and would finish only when it returns"
-            )
+    func warnOfSilence(among nodes: [StatusReport.Node]) -> [String] {
+        let warnings = nodes.filter { $0.status == nil }.map {
+            "\($0.node.name) does not answer, and would finish only when it returns"
         }
+        for warning in warnings { Console.note("warning: " + warning) }
+        return warnings
     }
 
     /// Gives an order, and shows its progress until the answering nodes have finished.

@@ -54,7 +54,6 @@ extension KeyspaceCommand {
                 guard !change.dryRun else {
                     let copies = RemainingCopies(of: id, named: name, in: directory, keys: keys)
                     for copy in copies.otherKeyspaces { Console.note("would remain: " + copy) }
-                    await change.warnOfSilence(client)
                     return try await rehearse(id, client)
                 }
                 let report = try await change.follow(.destroy(keyspace: name, id), client)
@@ -71,6 +70,7 @@ extension KeyspaceCommand {
 
         private func rehearse(_ id: KeyspaceID, _ client: TenonClient) async throws {
             let action = GuardedAction(.destroy, name).bound(to: id)
+            let warnings = await change.warnOfSilence(client)
             let intention =
                 "delete keyspace \(name) (number \(id)), and destroy the keys of its files and backups"
             guard change.json else {
@@ -81,6 +81,7 @@ extension KeyspaceCommand {
             let answer: JSON = [
                 "dryRun": true, "would": .string(intention), "allowed": .bool(verdict.isAllowed),
                 "reason": verdict.text.map(JSON.string) ?? .null,
+                "warnings": .array(warnings.map(JSON.string)),
             ]
             print(answer.text)
             guard verdict.isAllowed else { throw Exit.negative }
