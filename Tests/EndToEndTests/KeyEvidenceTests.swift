@@ -37,7 +37,9 @@ struct KeyEvidenceTests {
                 #expect(dry.exitCode == 0, "\(dry)")
                 #expect(dry.errors.contains("warning: \(lost) does not answer"), "\(dry)")
             }
-            for words in [["key", "rotate"], ["keyspace", "destroy", "cards", "--out", master + "2"]] {
+            for words in [
+                ["key", "rotate"], ["keyspace", "destroy", "cards", "--out", master + "2"],
+            ] {
                 let dry = try await admin.tenon(arguments: words + ["--dry-run", "--json"])
                 #expect(dry.output.contains(#""warnings":["\#(lost) does not answer"#), "\(dry)")
             }

@@ -114,6 +114,8 @@ final class DiskShadow {
 
     /// The logs, by index of the tablet.
     var replicas: [Replica]
+    /// The logs as they were just before their removal, by index of the tablet.
+    private(set) var removedLogs: [Int: Replica] = [:]
     /// The lowest replica number that the node still accepts (Rule I3), by index of the tablet.
     private(set) var lowestReplicas: [ReplicaID]
     /// The records of the current write. After a crash, they may be durable or not.
@@ -156,6 +158,9 @@ final class DiskShadow {
         for record in records {
             memories.apply(record)
             guard let place = place(of: record) else { continue }
+            if case .remove = record, replicas[place].isKnown {
+                removedLogs[place] = replicas[place]
+            }
             replicas[place].apply(record)
             if case .remove(_, let removed) = record {
                 lowestReplicas[place] = max(lowestReplicas[place], removed.next)

@@ -109,7 +109,10 @@ package final class StepChecker: ClusterObserver {
         else { return false }
         guard let shadow = newestDisk(of: host).shadow else { return index == .zero }
         shadow.follow(count: truths.count)
-        return shadow.replicas[tablet].holds(index, term, as: replica)
+        if shadow.replicas[tablet].holds(index, term, as: replica) { return true }
+        // The replica of a merged or dropped tablet can be gone before its answer arrives.
+        return dropped.contains(TabletID(UInt64(tablet) + 1))
+            && shadow.removedLogs[tablet]?.holds(index, term, as: replica) == true
     }
 
     /// The hosts' own disks, while a wiped or outdated folder replaces them.

@@ -15,6 +15,7 @@ struct OpenMoves {
     private static let heldPatience = TimeSpan.seconds(25)
 
     private var waits: [TabletID: Wait] = [:]
+    private var drained: [NodeID] = []
     /// The tablets that need a change, and whose keyspace names no obstacle.
     private var open: [(tablet: TabletDescriptor, need: String)] = []
 
@@ -33,8 +34,15 @@ struct OpenMoves {
             return (tablet, need)
         }
         let earlier = exchange(&waits, with: [:])
+        let before = exchange(
+            &drained, with: directory.nodes.filter { $0.state == .draining }.map(\.id))
+        let newlyDrained = drained.filter { !before.contains($0) }
         for (tablet, _) in open {
-            let same = earlier[tablet.id].flatMap { $0.voters == tablet.voters ? $0 : nil }
+            // A drain can replace a move by another one, which has its own patience.
+            let isOvertaken = tablet.target.contains { newlyDrained.contains($0.node) }
+            let same = earlier[tablet.id].flatMap {
+                $0.voters == tablet.voters && !isOvertaken ? $0 : nil
+            }
             waits[tablet.id] = same ?? Wait(voters: tablet.voters, since: now)
         }
     }
