@@ -170,6 +170,10 @@ extension ModelCluster {
         let order = DirectoryOrder.remove(node: "n\(spare)", replacement: nil)
         let message = try cluster.give(order)?.message ?? ""
         #expect(message.contains("no longer survive") && message.contains("--force"))
+        #expect(message.contains("and n\(holder),") && message.contains("node undrain"))
+        var undrained = cluster
+        #expect(try undrained.give(.undrain(node: "n\(holder)")) == nil)
+        #expect(try undrained.give(order) == nil)
         try cluster.join(at: "c/1")
         #expect(try cluster.give(order) == nil)
     }

@@ -91,7 +91,10 @@ struct OrderReview {
             let before = nodesDuringRemovals(in: directory, isAlive)
             guard !earlier.isEmpty, rehearse(earlier, in: directory, before).weakened == nil
             else { return }
-            return try requireSurvival(in: rehearse(earlier, in: after, nodes), without: name)
+            let waiting = directory.nodes.filter { $0.state == .leaving }
+            return try requireSurvival(
+                in: rehearse(earlier, in: after, nodes), without: "\(name) and \(names(waiting))",
+                advice: "end the earlier removal with `tenon node undrain`, add a node first")
         }
         // Earlier removals need their space, too.
         let rehearsal = rehearse(leavingTablets(in: after), in: after, nodes)
@@ -114,7 +117,7 @@ struct OrderReview {
                 "without \(name), too few nodes could hold the copies of "
                     + "\(subject(obstacle.tablet)), because \(cause)\(force)")
         }
-        try requireSurvival(in: rehearsal, without: name)
+        try requireSurvival(in: rehearsal, without: name, advice: "add a node in its place first")
     }
 
     private func leavingTablets(in directory: Directory) -> [TabletDescriptor] {
@@ -130,15 +133,14 @@ struct OrderReview {
         return nodes
     }
 
-    private func requireSurvival(in rehearsal: Placement.Rehearsal, without name: String)
-        throws(Refusal)
-    {
+    private func requireSurvival(
+        in rehearsal: Placement.Rehearsal, without name: String, advice: String
+    ) throws(Refusal) {
         guard !mayWeaken, let (tablet, level) = rehearsal.weakened else { return }
         throw Refusal(
             .invalid,
             "without \(name), \(subject(tablet)) would no longer survive the loss of a "
-                + "\(Topology(directory.nodes).name(of: level)): add a node in its place first, "
-                + "or add --force")
+                + "\(Topology(directory.nodes).name(of: level)): \(advice), or add --force")
     }
 
     // MARK: Keyspaces
