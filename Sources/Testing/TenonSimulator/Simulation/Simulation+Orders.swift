@@ -25,6 +25,8 @@ extension Simulation {
     /// Waits for slow nodes to recover, if a city lacks a copy. They get no copies, and their
     /// verdict outlasts its cause by up to 40 s, or longer after a relapse (Rule R8).
     func awaitNodesForMissingCopies() {
+        // The last fault can still lead to a verdict.
+        _ = pass(atMost: .seconds(3)) { self.citiesWithoutCopy.isEmpty }
         _ = pass(atMost: Self.ordersBound) {
             let nodes = self.cluster.newestDescription?.repair.nodes ?? []
             return !nodes.contains { $0.troubles.contains(.slow) } || self.citiesWithoutCopy.isEmpty

@@ -316,21 +316,12 @@ package final class Simulation {
 
     /// Checks that all undamaged replicas reach the same entries and the same digest.
     private func checkConvergence() {
-        func converges() -> Bool {
-            pass(atMost: Simulation.convergenceBound) {
-                self.tablets.allSatisfy { self.difference(in: $0) == nil }
-                    && self.splitsUnderWay.isEmpty && self.mergesUnderWay.isEmpty
-                    && self.citiesWithoutCopy.isEmpty
-            }
+        let isEqual = pass(atMost: Simulation.convergenceBound) {
+            self.tablets.allSatisfy { self.difference(in: $0) == nil }
+                && self.splitsUnderWay.isEmpty && self.mergesUnderWay.isEmpty
+                && self.citiesWithoutCopy.isEmpty
         }
-        guard !converges() else { return }
-        // Freezes make a node slow for 40 s, and a slow node gets no copies (Rule R8).
-        let nodes = cluster.newestDescription?.repair.nodes ?? []
-        if !citiesWithoutCopy.isEmpty, nodes.contains(where: { $0.troubles.contains(.slow) }),
-            converges()
-        {
-            return
-        }
+        guard !isEqual else { return }
         let differences =
             tablets.compactMap { difference(in: $0) }
             + splitsUnderWay.map { "the split of tablet \($0.tablet) does not end" }

@@ -39,7 +39,9 @@ struct OpenMoves {
         let newlyDrained = drained.filter { !before.contains($0) }
         for (tablet, _) in open {
             // A drain can replace a move by another one, which has its own patience.
-            let isOvertaken = tablet.target.contains { newlyDrained.contains($0.node) }
+            let isOvertaken = tablet.target.contains {
+                newlyDrained.contains($0.node) && !tablet.voters.contains($0)
+            }
             let same = earlier[tablet.id].flatMap {
                 $0.voters == tablet.voters && !isOvertaken ? $0 : nil
             }
