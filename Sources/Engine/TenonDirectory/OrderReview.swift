@@ -87,14 +87,7 @@ struct OrderReview {
             node.isAlive && !node.health.isFull && leaving.contains { $0.id == node.id }
         }
         guard !working.isEmpty else {
-            let earlier = leavingTablets(in: directory)
-            let before = nodesDuringRemovals(in: directory, isAlive)
-            guard !earlier.isEmpty, rehearse(earlier, in: directory, before).weakened == nil
-            else { return }
-            let waiting = directory.nodes.filter { $0.state == .leaving }
-            return try requireSurvival(
-                in: rehearse(earlier, in: after, nodes), without: "\(name) and \(names(waiting))",
-                advice: "end the earlier removal with `tenon node undrain`, add a node first")
+            return try requireEarlierRemovals(in: after, without: name, isAlive)
         }
         // Earlier removals need their space, too.
         let rehearsal = rehearse(leavingTablets(in: after), in: after, nodes)
@@ -118,6 +111,22 @@ struct OrderReview {
                     + "\(subject(obstacle.tablet)), because \(cause)\(force)")
         }
         try requireSurvival(in: rehearsal, without: name, advice: "add a node in its place first")
+    }
+
+    /// Checks that the earlier removals keep their survival without the lost nodes `name`. A removal
+    /// that lowers survival in any case has been forced.
+    private func requireEarlierRemovals(
+        in after: Directory, without name: String, _ isAlive: (NodeID) -> Bool
+    ) throws(Refusal) {
+        let earlier = leavingTablets(in: directory)
+        func rehearsal(in directory: Directory) -> Placement.Rehearsal {
+            rehearse(earlier, in: directory, nodesDuringRemovals(in: directory, isAlive))
+        }
+        guard !earlier.isEmpty, rehearsal(in: directory).weakened == nil else { return }
+        let waiting = directory.nodes.filter { $0.state == .leaving }
+        try requireSurvival(
+            in: rehearsal(in: after), without: "\(name) and \(names(waiting))",
+            advice: "end the earlier removal with `tenon node undrain`, add a node first")
     }
 
     private func leavingTablets(in directory: Directory) -> [TabletDescriptor] {
