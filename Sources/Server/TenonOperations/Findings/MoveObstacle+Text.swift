@@ -38,7 +38,7 @@ extension MoveObstacle {
         }
     }
 
-    /// Returns the start of the absent nodes that the tablet may use, since it can wait for them.
+    /// Advises to start the absent nodes that the keyspace may use. A move can wait for them.
     private func starts(in directory: Directory) -> [Remedy] {
         guard let keyspace = directory.keyspace(keyspace) else { return [] }
         let absent = directory.nodes.filter {
