@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>tenon</groupId>
   <artifactId>tenon-client</artifactId>
-  <version>0.5.0-dev</version>
+  <version>0.6.0-dev</version>
   <name>Tenon client</name>
   <description>The client of Tenon, a distributed key-value store</description>
   <licenses>

@@ -62,7 +62,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: tenon-gateway}
       containers:
         - name: gateway
-          image: tenon:0.5.0-dev
+          image: tenon:0.6.0-dev
           command: [tenon-gateway, serve]
           args:
             - --listen=0.0.0.0:2379

@@ -61,7 +61,7 @@ spec:
                 matchLabels: {app.kubernetes.io/name: tenon}
       containers:
         - name: tenon
-          image: tenon:0.5.0-dev
+          image: tenon:0.6.0-dev
           env:
             - name: TENON_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -144,9 +144,12 @@ public struct KeyspaceID: NumericIdentifier {
     /// Adds the reports of progress and space by which nodes are judged, the obstacles of moves,
     /// forced orders, paged tables, and appends.
     @inlinable package static var judging: Self { LogicVersion(6) }
+    /// Adds the rules and records that keep default settings safe: see the table of versions in
+    /// `Docs/Guides/Upgrade.md`.
+    @inlinable package static var safeDefaults: Self { LogicVersion(7) }
     /// The newest version that this build knows. Only a new cluster begins with this version. In
     /// any other cluster, an operator raises the version (Rule U1).
-    package static let newest = judging
+    package static let newest = safeDefaults
 }
 
 /// The number of a log write of one Raft group. The tickets of a group complete in order. A ticket

@@ -1,5 +1,5 @@
 /// The release of this program.
 package enum Release {
     /// The version. A release raises it together with CHANGELOG.md.
-    package static let version = "0.5.0-dev"
+    package static let version = "0.6.0-dev"
 }
