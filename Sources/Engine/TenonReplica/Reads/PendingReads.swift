@@ -38,6 +38,8 @@ package struct PendingRead {
     var notBefore = LogIndex.zero
     /// Whether the read has already waited for its client to read other answers.
     var wasHeld = false
+    /// The bytes that count for the read from its first load on, because it has lacked them before.
+    var reservedBytes = 0
     /// Nil unless the read has met the lock of an open transaction.
     var lockWait: LockWait?
 

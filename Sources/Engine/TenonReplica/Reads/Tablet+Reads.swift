@@ -113,7 +113,7 @@ extension Tablet {
         guard !machine.refusesClients else {
             return answer(read.waiter, .refusal(Tablet.beingMerged), into: &output)
         }
-        let hasMemory = read.waiter.connection.takesAnswer(to: read.waiter)
+        let hasMemory = read.mayLookUp
         if let deferred = output.deferred, !hasMemory || read.needsLoop {
             return deferred.leave(read)
         }
@@ -247,7 +247,8 @@ extension Tablet {
         }
     }
 
-    /// Sends the answer to a read, or starts a job for its missing blocks.
+    /// Sends the answer to a read, or starts a job for its missing blocks. Holds a read that has
+    /// outgrown its memory.
     ///
     /// - Parameter frame: the encoded answer, if a worker has prepared it.
     func finish(
@@ -256,6 +257,9 @@ extension Tablet {
     ) {
         switch found {
         case .ready(let result):
+            if read.hasCountedBlocks, !read.claimMemory(frame?.count ?? result.valueBytes) {
+                return hold(read)
+            }
             // Audit records never change, so their readers need no old versions.
             if case .scan(let request) = read.question, case .page(_, let next, let point) = result,
                 record.keyspace != .audit
@@ -271,7 +275,8 @@ extension Tablet {
         case .needs(let blockRead):
             // The pinned blocks count with their size after decompression.
             let bytes = max(read.blocks?.bytes ?? 0, read.slices?.bytes ?? 0) + blockRead.bytes
-            read.waiter.connection.countLoading(upTo: bytes, for: &read.waiter)
+            guard read.claimMemory(bytes) else { return hold(read) }
+            read.countMemory(bytes)
             read.waiter.beginFetch()
             let number = reads.awaitBlocks(read)
             output.jobs.append(

@@ -81,7 +81,7 @@ final class DeferredAnswers {
         }
         for (var read, found, frame) in reads {
             // Answers of other tablets may have filled the connection since the look-up.
-            if let found, read.waiter.connection.takesAnswer(to: read.waiter) {
+            if let found, read.mayLookUp {
                 tablet.finish(&read, with: found, framed: frame.map { bytes[$0] }, into: &output)
             } else {
                 tablet.serve(&read, into: &output)

@@ -162,10 +162,10 @@ extension Tablet {
         guard accepts(rulesVersion: read.waiter.rulesVersion) else {
             return answer(read.waiter, .refusal(.rulesOutdated), into: &output)
         }
-        guard read.waiter.connection.takesAnswer(to: read.waiter) else {
-            return hold(read)
-        }
-        answer(read.waiter, .changes(batch), into: &output)
+        var read = read
+        let result = Answer.changes(batch)
+        guard read.claimMemory(result.valueBytes) else { return hold(read) }
+        answer(read.waiter, result, into: &output)
     }
 
     /// Continues the scan after a job has loaded its missing blocks.

@@ -16,10 +16,10 @@ struct WatchWork {
         /// Counts the scan's growth as memory for the client's answers, because a watch can have a
         /// scan in each of many tablets. Returns false if this memory is used up.
         mutating func countMemory() -> Bool {
-            let (connection, bytes) = (read.waiter.connection, scan.bytes + blocks.bytes)
+            let bytes = max(scan.bytes + blocks.bytes, read.reservedBytes)
             guard bytes > read.waiter.loadingBytes else { return true }
-            guard connection.takesAnswer(to: read.waiter) else { return false }
-            connection.countLoading(upTo: bytes, for: &read.waiter)
+            guard read.claimMemory(bytes) else { return false }
+            read.countMemory(bytes)
             return true
         }
     }

@@ -108,8 +108,8 @@ struct FetchingWrites {
     /// The largest number of waiting writes. Further writes are refused as `overloaded`, because
     /// the disk is too slow for them.
     private static let writesMax = 4_096
-    /// The largest sum of the bytes of commands, facts and missing blocks. A single write may
-    /// exceed this bound.
+    /// The largest sum of the bytes of commands, facts and missing blocks. The oldest write may
+    /// exceed this bound, so that large writes cannot push each other out for ever.
     private static let bytesMax = 64 << 20
 
     private var writes: [UInt64: (write: Write, bytes: Int)] = [:]
@@ -120,14 +120,15 @@ struct FetchingWrites {
 
     /// Keeps a write until `read` has loaded the missing blocks.
     ///
+    /// - Parameter earlier: the number that the write got for an earlier load, and keeps.
     /// - Returns: the number of the write; nil if too many writes wait already.
-    mutating func add(_ write: Write, for read: BlockRead) -> UInt64? {
+    mutating func add(_ write: Write, for read: BlockRead, as earlier: UInt64? = nil) -> UInt64? {
         let size = write.command.count + read.bytes + write.reads.bytes
-        guard writes.isEmpty || bytes + size <= FetchingWrites.bytesMax,
+        let number = earlier ?? nextNumber
+        guard bytes + size <= FetchingWrites.bytesMax || writes.keys.allSatisfy({ $0 > number }),
             writes.count < FetchingWrites.writesMax
         else { return nil }
-        let number = nextNumber
-        nextNumber += 1
+        nextNumber = max(nextNumber, number + 1)
         writes[number] = (write, size)
         bytes += size
         commandBytes += write.command.count

@@ -16,8 +16,10 @@ extension Tablet {
 
     /// Accepts a write that reads keys. If all blocks of these keys are in memory, the write joins
     /// the next entry. Otherwise, a job loads the missing blocks first.
+    ///
+    /// - Parameter earlier: the number under which the write has already waited for blocks.
     func fetch(
-        _ command: Bytes, reading reads: ReadSet, for waiter: RequestWaiter,
+        _ command: Bytes, reading reads: ReadSet, for waiter: RequestWaiter, earlier: UInt64? = nil,
         into output: inout TabletOutput
     ) {
         guard let read = reads.lookUp(in: machine) else {
@@ -28,7 +30,7 @@ extension Tablet {
         }
         var write = FetchingWrites.Write(command: command, reads: reads, waiter: waiter)
         write.waiter.beginFetch()
-        guard let number = pending.fetching.add(write, for: read) else {
+        guard let number = pending.fetching.add(write, for: read, as: earlier) else {
             return answer(write.waiter, .refusal(Tablet.overloaded), into: &output)
         }
         output.jobs.append((.blocksForWrite(number), .read, BackgroundJob.loading(read)))
@@ -55,7 +57,8 @@ extension Tablet {
         guard problem == nil, raft.role == .leader else {
             return answer(write.waiter, .refusal(notServing), into: &output)
         }
-        fetch(write.command, reading: write.reads, for: write.waiter, into: &output)
+        fetch(
+            write.command, reading: write.reads, for: write.waiter, earlier: number, into: &output)
     }
 
     // MARK: Before the apply

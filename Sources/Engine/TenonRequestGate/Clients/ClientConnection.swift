@@ -123,7 +123,7 @@ package final class ClientConnection {
     /// Whether `waiter` may get an answer of unknown size. The blocks that are already loaded for
     /// this answer do not count.
     package func takesAnswer(to waiter: RequestWaiter) -> Bool {
-        isOpen && memory.admitsAnswer(beside: answerBytes - Int(waiter.loadingBytes))
+        isOpen && memory.admitsAnswer(beside: answerBytes, own: Int(waiter.loadingBytes))
     }
 
     /// Appends the answer to a request, unless the answer must wait for the audit log.

@@ -38,11 +38,14 @@ package final class ClientMemory {
     }
 
     /// Whether a connection with `bytes` of unread answers may get another answer.
-    func admitsAnswer(beside bytes: Int) -> Bool {
+    ///
+    /// - Parameter own: the part of `bytes` that is loaded for this answer. It does not count,
+    ///   because a read that is larger than a bound would otherwise wait for itself.
+    func admitsAnswer(beside bytes: Int, own: Int = 0) -> Bool {
         if isPlanted(.answersUnbounded) { return true }
-        let bound =
-            answerBytes * 2 < answerBytesMax ? answerBytesOfConnectionMax : crowdedAnswerBytesMax
-        return bytes < bound && answerBytes < answerBytesMax
+        let others = answerBytes - own
+        let bound = others * 2 < answerBytesMax ? answerBytesOfConnectionMax : crowdedAnswerBytesMax
+        return bytes - own < bound && others < answerBytesMax
     }
 
     /// The size up to which the only request of a connection is always accepted, in bytes. So even
