@@ -401,6 +401,9 @@ let tests: [Target] = [
             "TenonClient", "TenonCore", "TenonDrills", "TenonLocalCluster", "TenonSecurity",
             "TenonText",
         ], path: "Tests/Clients/swift"),
+    // Reads the records that the library of each release wrote. Tests/Golden/records starts it.
+    .executableTarget(
+        name: "golden-client", dependencies: ["TenonClient"], path: "Tests/Golden/swift"),
     // Real processes of the release binary.
     .testTarget(
         name: "EndToEndTests",

@@ -8,7 +8,8 @@ struct ImportTests {
     @Test("The manifest follows the layers, and the libraries compile no server")
     func declaredArrows() throws {
         let package = try PackageDescription.ofThisPackage()
-        let targets = package.targets.filter { $0.type != "test" && $0.name != "scenario-driver" }
+        let drivers = ["scenario-driver", "golden-client"]
+        let targets = package.targets.filter { $0.type != "test" && !drivers.contains($0.name) }
         #expect(Set(targets.map(\.name)) == Set(Layer.ofModule.keys))
         for target in targets {
             let extra = target.dependencyNames.filter { !Layer.allows(target.name, toImport: $0) }
