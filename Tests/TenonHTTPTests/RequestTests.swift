@@ -56,6 +56,18 @@ import Testing
         #expect(status { _ = try keeper.admit(all, needing: .token, on: local, at: time) } == code)
     }
 
+    @Test(
+        arguments: [
+            ([], nil, 200), (["1"], nil, 503), (["6"], 7, 200), (["7"], 7, 200), (["8"], 7, 503),
+            (["7", "8"], 7, 503), (["new"], 7, 400),
+        ] as [([String], UInt64?, UInt)])
+    func `a node refuses a client that knows a newer epoch`(
+        known: [String], own: UInt64?, code: UInt
+    ) {
+        let headers = HTTPHeaders(known.map { ("tenon-epoch", $0) })
+        #expect(status { try EpochHeader.check(headers, against: own.map { Epoch($0) }) } == code)
+    }
+
     @Test func `an idempotency key names one session for each principal`() throws {
         func session(_ key: String, of principal: String = "a") throws -> Session {
             try #require(IdempotencyKey(key)).session(of: principal, at: time)

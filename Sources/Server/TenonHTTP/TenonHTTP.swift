@@ -28,6 +28,7 @@
 // - Bytes without TLS are accepted only on a loopback address.
 // - The body of a request is stored only after its principal is known.
 // - The gateway has no rights of its own. The leader of a tablet checks the caller's token.
+// - No request for data runs in an older epoch than the one that its client names.
 // - Connections, waiting times and the memory of bodies and answers have bounds. Health checks do
 //   not count towards the bound of running requests.
 //

@@ -31,6 +31,7 @@ struct Gateway: Sendable {
     func answer(_ request: AdmittedRequest, into stream: EventStream?, at moment: ClusterMoment)
         async throws(Response) -> Response
     {
+        try EpochHeader.check(request.head.headers, against: moment.epoch)
         switch (request.resource, stream) {
         case (.watch(let keyspace), let stream?):
             let call = try WatchCall(request)

@@ -149,8 +149,9 @@ package final class HTTPServer: @unchecked Sendable {
         -> ByteBuffer
     {
         count { $0.answers[response.status.code, default: 0] += 1 }
+        let moment = site.observer.moment
         return encoder.encode(
-            response, with: content, keepsAlive: keepsAlive, at: site.observer.time)
+            response, with: content, keepsAlive: keepsAlive, at: moment.time, in: moment.epoch)
     }
 
     /// Lets `change` update the figures.

@@ -26,16 +26,20 @@ struct ResponseEncoder {
     private static let reusedBytes = 4 << 10
 
     private var second = UInt64.max
+    private var epoch: Epoch?
     private var commonLines = ""
     private var buffer = ByteBuffer()
 
-    /// Returns the bytes of an answer. `time` is the time of the cluster.
+    /// Returns the bytes of an answer. `time` and `epoch` are those of the cluster.
     mutating func encode(
-        _ response: Response, with content: Content, keepsAlive: Bool, at time: WallTime
+        _ response: Response, with content: Content, keepsAlive: Bool, at time: WallTime,
+        in epoch: Epoch? = nil
     ) -> ByteBuffer {
-        if second != time.milliseconds / 1_000 {
+        if second != time.milliseconds / 1_000 || self.epoch != epoch {
             second = time.milliseconds / 1_000
-            commonLines = "\r\n\(Self.fixedLines)Date: \(time.httpText)\r\nContent-Type: "
+            self.epoch = epoch
+            let named = epoch.map { "\(EpochHeader.name): \($0.rawValue)\r\n" } ?? ""
+            commonLines = "\r\n\(Self.fixedLines)\(named)Date: \(time.httpText)\r\nContent-Type: "
         }
         buffer.clear(minimumCapacity: Self.reusedBytes)
         writeHead(of: response, hasLength: content != .stream && response.status.code != 304)

@@ -1,6 +1,6 @@
 package import TenonCore
 
-/// The time and the logic version of the cluster, as one node knows them.
+/// The time, the logic version and the epoch of the cluster, as one node knows them.
 package struct ClusterMoment: Hashable, Sendable {
     /// The time of the cluster, or of this machine while the cluster's time is unknown.
     package var time: WallTime
@@ -8,8 +8,15 @@ package struct ClusterMoment: Hashable, Sendable {
     package var isAgreed: Bool
     /// The logic version in force.
     package var logic: LogicVersion
+    /// The epoch of the node; nil while the node reads its data folder.
+    package var epoch: Epoch?
 
-    package init(time: WallTime, isAgreed: Bool = true, logic: LogicVersion = .first) {
-        (self.time, self.isAgreed, self.logic) = (time, isAgreed, logic)
+    package init(
+        time: WallTime, isAgreed: Bool = true, logic: LogicVersion = .first, epoch: Epoch? = nil
+    ) {
+        self.time = time
+        self.isAgreed = isAgreed
+        self.logic = logic
+        self.epoch = epoch
     }
 }

@@ -114,7 +114,7 @@ final class NodeDriver: @unchecked Sendable {
         if healthRounds.beginIfDue(now: now) {
             let moment = ClusterMoment(
                 time: node.clusterTime ?? ownTime, isAgreed: node.clusterTime != nil,
-                logic: node.cluster.directory.logic.inForce)
+                logic: node.cluster.directory.logic.inForce, epoch: node.identity.epoch)
             monitoring.observer.pulse(unreadyReasons: node.unreadyReasons(now: now), at: moment) {
                 clock.now.since(began)
             }
