@@ -68,7 +68,8 @@ struct LedgerDrillTests {
         }
     }
 
-    @Test func `a keyspace with a default lifetime takes no table, queue or lasting business key`()
+    @Test
+    func `a keyspace with a default lifetime takes no table or queue, and keeps business keys`()
         async throws
     {
         try await TestCluster.with(nodes: 1) { cluster in
@@ -84,7 +85,6 @@ struct LedgerDrillTests {
                         }
                     },
                     { try await keys.transaction { try $0.enqueue(transfer, in: Ledger.outbox) } },
-                    { try await keys.transaction(once: "p", request: 1) { $0.put("a", "1") } },
                     { try await ledger.publish { _ in } },
                 ]
                 for call in calls {
@@ -92,9 +92,9 @@ struct LedgerDrillTests {
                     #expect(error?.message.contains("default lifetime") == true)
                 }
                 #expect(try await keys.page(ScanRange(), limit: 1).items.isEmpty)
-                try await keys.transaction(once: "p", request: 1, expiresIn: .seconds(60)) {
-                    $0.put("a", "1")
-                }
+                try await keys.transaction(once: "p", request: 1) { $0.put("a", "1") }
+                let left = try #require(await keys.getWithLifetime("p")?.expiresIn)
+                #expect(left > .seconds(99 * 365 * 86_400))
             }
         }
     }

@@ -51,7 +51,8 @@ extension Keyspace {
     /// - Parameters:
     ///   - key: The business key, such as the ID of a payment.
     ///   - request: The content of the request. Its JSON must be the same in each repetition.
-    ///   - lifetime: The time after which the key is deleted; nil keeps the key.
+    ///   - lifetime: The time after which the key is deleted; nil means a hundred years, also in a
+    ///     keyspace with a default TTL.
     ///   - timeout: The longest time for the call; nil means ``TenonClient/Configuration/timeout``.
     ///   - body: The work. If it throws, the key stays unused.
     /// - Returns: The result of the first committed run.
@@ -63,11 +64,12 @@ extension Keyspace {
         timeout: Duration? = nil, _ body: (TransactionScope) async throws -> Result
     ) async throws -> Result {
         let (key, digest) = (key.tenonBytes, Base64.encode(try Bytes(portableJSON: request).sha256))
+        // Without a TTL, the key would get the keyspace's default, and the body could run again.
+        let lifetime = lifetime ?? .milliseconds(Limits.lifetimeMax.wholeMilliseconds)
         return try await transaction(timeout: timeout) { tx in
             guard let stored = try await tx.get(key) else {
                 let receipt = Receipt(request: digest, result: try await body(tx))
                 tx.put(key, try Bytes(portableJSON: receipt), expiresIn: lifetime)
-                if lifetime == nil { tx.requireLastingValues() }
                 return receipt.result
             }
             guard try stored.decoded(as: Receipt<NoResult>.self).request == digest else {
@@ -92,8 +94,8 @@ extension Keyspace {
         }
     }
 
-    /// Throws if values expire by default. A record would lose its entries, a queue its messages,
-    /// and a payment could run again.
+    /// Throws if values expire by default. A record would lose its entries, and a queue its
+    /// messages.
     func requireLastingValues(_ deadline: Instant) async throws(TenonError) {
         let directory = try await client.directory(deadline: deadline)
         guard let id = directory.keyspace(named: name)?.id,
@@ -101,8 +103,8 @@ extension Keyspace {
         else { return }
         throw TenonError(
             .invalid, .notApplied,
-            "keyspace \"\(name)\" has a default lifetime: keep tables, queues and lasting business "
-                + "keys in another keyspace")
+            "keyspace \"\(name)\" has a default lifetime: keep tables and queues in another "
+                + "keyspace")
     }
 }
 
