@@ -85,9 +85,13 @@ final class Driver {
       case "version" -> keys.get(key).map(item -> "" + item.version()).orElse(null);
       case "put" -> "" + keys.put(key, data(command, "value"), condition(command), lifetime);
       case "delete" -> keys.delete(key, condition(command));
-      case "add" -> keys.add(key, command.number("amount"), min(command), max(command), lifetime);
+      case "add" -> keys.add(key, command.number("amount"), min(command), max(command), lifetime, !command.has("keep"));
       case "deleteRange" -> {
         keys.deleteRange(range(command));
+        yield null;
+      }
+      case "deleteAll" -> {
+        keys.deleteRange(Range.ALL, true);
         yield null;
       }
       case "page" -> {

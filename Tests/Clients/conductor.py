@@ -2,6 +2,7 @@
 
 import atexit
 import base64
+import concurrent.futures
 import contextlib
 import functools
 import json
@@ -12,6 +13,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from dataclasses import dataclass
 from pathlib import Path
@@ -40,7 +42,7 @@ class Scenario:
 def scenarios() -> list[Scenario]:
     found = []
     for line in map(str.strip, (HERE / "scenarios.txt").read_text("utf-8").splitlines()):
-        if title := re.fullmatch(r"== (.*?)(?: \[(reliable|lossy|silent)\])?", line):
+        if title := re.fullmatch(r"== (.*?)(?: \[(reliable|lossy|silent|recovered)\])?", line):
             found.append(Scenario(title[1], [title[2]] if title[2] else ["reliable", "lossy"], []))
         elif line and not line.startswith("#"):
             found[-1].lines.append(line)
@@ -105,7 +107,7 @@ class Performance:
         self._repair = contextlib.ExitStack()
 
     def play(self, scenario: Scenario) -> None:
-        if self._other.ask("deleteRange", prefix="") is not None:
+        if self._other.ask("deleteAll") is not None:
             raise Failure("the keyspace was not emptied")
         with self._repair:
             for line in scenario.lines:
@@ -143,6 +145,31 @@ class Performance:
             self._other.ask("put", key=key, value="")
         self._follow('other commit -> "done"')
 
+    def _do_sums(self, read: str, **fields: object) -> list[object]:
+        """Returns the different sums that a read finds while the other library moves money."""
+        sums, batches, is_over = [], [], threading.Event()
+
+        def move() -> None:
+            while not is_over.is_set():
+                batches.append(self._other.ask("transfers", workers=2, readers=0, each=5, accounts=9, min=-(10**9)))
+
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            load = pool.submit(move)
+            try:
+                while not load.done() and min(len(sums), len(batches)) < 10:
+                    values = self._driver.ask(read, **fields)
+                    sums.append(sum(int(value or 0) for value in values) if isinstance(values, list) else str(values))
+            finally:
+                is_over.set()
+        load.result()
+        if any(moved != 10 for moved in batches):
+            raise Failure(f"{self._other.name} has not made all transfers: {batches}")
+        return list(dict.fromkeys(sums))
+
+    def _do_ttl(self, default: str) -> None:
+        self._cluster.tenon("keyspace", "ttl", "default", default)
+        self._repair.callback(self._cluster.tenon, "keyspace", "ttl", "default", "none")
+
     def _do_kill(self) -> None:
         self._cluster.control("kill", self._leader)
         self._repair.callback(self._cluster.restart, self._leader)
@@ -178,15 +205,19 @@ class DriverTest(ClusterTest):
             cls.cluster.tenon("tablet", "split", "default", "--at", border)
 
     def start(self, name: str, source: Path | None = None, **environment: str) -> Driver:
-        """Starts the driver of a library, or of its changed copy in `source`."""
-        if name == "Java":
-            # The first tier of the compiler starts faster, and needs less of two busy cores.
-            command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", compiled(source or SOURCES[name]), "tenon.Driver"]
-        elif name == "Python":
-            command, environment["PYTHONPATH"] = [sys.executable, HERE / "driver.py"], str(source or SOURCES[name])
-        else:
-            command = [os.environ["TENON_DRIVER_BINARY"]]
-        return self.enterContext(contextlib.closing(Driver(name, command, **environment)))
+        return self.enterContext(started(name, source, **environment))
+
+
+def started(name: str, source: Path | None = None, **environment: str) -> contextlib.closing[Driver]:
+    """Starts the driver of a library, or of its changed copy in `source`."""
+    if name == "Java":
+        # The first tier of the compiler starts faster, and needs less of two busy cores.
+        command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", compiled(source or SOURCES[name]), "tenon.Driver"]
+    elif name == "Python":
+        command, environment["PYTHONPATH"] = [sys.executable, HERE / "driver.py"], str(source or SOURCES[name])
+    else:
+        command = [os.environ["TENON_DRIVER_BINARY"]]
+    return contextlib.closing(Driver(name, command, **environment))
 
 
 @functools.cache

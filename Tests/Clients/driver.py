@@ -76,7 +76,7 @@ def shown(value):
 
 def options(command):
     """Returns the keyword arguments that a command gives."""
-    names = {"min": "minimum", "max": "maximum", "limit": "limit", "reverse": "reverse", "after": "after"}
+    names = {"min": "minimum", "max": "maximum", "limit": "limit", "reverse": "reverse", "after": "after", "keep": "keep_expiry"}
     times = {"expiresInMs": "expires_in", "leaseMs": "lease", "waitMs": "wait"}
     conditions = {"ifAbsent": ("absent", bool), "ifVersion": ("version", int), "ifValue": ("value", data)}
     when = {name: kind(command[field]) for field, (name, kind) in conditions.items() if field in command}
@@ -134,6 +134,8 @@ def run(keys, command, lock=None, watch=None):
             return {"values": shown(page.items), "next": page.next}
         case "deleteRange":
             return keys.delete_range(keys_of(command))
+        case "deleteAll":
+            return keys.delete_range(tenon.Range(), open_ended=True)
         case "pack":
             return tenon.pack(key).hex()
         case "unpack":

@@ -13,12 +13,14 @@ class Proxy:
 
     `fate` gets the first bytes of each answer and of each change of a watch. It returns None to pass
     them on, or the last bytes that the client receives on this connection.
-    `requests` collects the bytes of all clients.
+    `requests` collects the bytes of all clients. Requests for the epoch come at any time, so they are
+    not collected, and `epoch_fate` gets their answers.
     """
 
     def __init__(self, node: tuple[str, int], fate: Callable[[bytes], bytes | None], tls=None, host: str = "127.0.0.1") -> None:
         self._node, self._fate, self._tls = node, fate, tls
         self.requests = bytearray()
+        self.epoch_fate: Callable[[bytes], bytes | None] = lambda _: None
         self._clients: list[socket.socket] = []
         self._listener = socket.create_server((host, 0))
         self.url = f"{'https' if tls else 'http'}://{host}:{self._listener.getsockname()[1]}"
@@ -51,12 +53,13 @@ class Proxy:
         with selectors.DefaultSelector() as ready:
             for end in client, node:
                 ready.register(end, selectors.EVENT_READ)
+            asks_epoch = False
             while piece := (source := ready.select()[0][0].fileobj).recv(1 << 16):
                 begins = source is node and (piece.startswith(b"HTTP/1.1 ") or b"event: change" in piece)
-                if begins and (last := self._fate(piece)) is not None:
+                if begins and (last := (self.epoch_fate if asks_epoch else self._fate)(piece)) is not None:
                     client.sendall(last)
                     return
-                if source is client:
+                if source is client and not (asks_epoch := piece.startswith(b"GET /health/live")):
                     self.requests += piece
                 (client if source is node else node).sendall(piece)
 

@@ -11,7 +11,7 @@ import threading
 import time
 
 from commands import PATIENCE, eventually, free_port, run
-from conductor import SOURCES, DriverTest, Performance, Scenario
+from conductor import SOURCES, DriverTest, Performance, Scenario, compiled
 from proxy import Proxy
 
 
@@ -97,6 +97,86 @@ class HTTP(DriverTest):
             with contextlib.closing(Proxy(self.cluster.address("n1"), lambda _: None, demanding, "127.0.0.9")) as misnamed:
                 driver.connect(self.cluster, endpoints=[misnamed.url], **files)
                 self.assert_fails(driver.ask("add", key=key, amount=1), "denied")
+
+    def run_java(self, statements: str) -> list[str]:
+        """Runs statements, and returns the printed lines. `attempt` prints the message of a refusal."""
+        file = self.cluster.folder / "Main.java"
+        file.write_text(f"""import java.util.*; import tenon.*;
+            class Main {{
+              public static void main(String[] words) {{ {statements} }}
+              static void attempt(Runnable work) {{
+                try {{ work.run(); System.out.println("accepted"); }}
+                catch (IllegalArgumentException | TenonException error) {{ System.out.println(error.getMessage()); }}
+              }}
+            }}""")
+        words = self.cluster.origins["n1"], self.cluster.admin
+        return run("java", "-XX:TieredStopAtLevel=1", "-cp", compiled(SOURCES["Java"]), file, *words).stdout.splitlines()
+
+    def test_plain_http_beyond_loopback_needs_an_option(self) -> None:
+        # No client makes a call, so none connects.
+        own = ["http://127.0.0.1:1", "http://127.8.9.255:1/tenon", "http://localhost:1", "http://[::1]:1", "https://node.invalid"]
+        foreign = ["http://192.0.2.1:1", "http://127.0.0.1.invalid", "http://localhost.invalid", "http://[2001:db8::1]:1"]
+        secret = ["https://shop:secret@node.invalid", "http://127.0.0.1:secret@node.invalid", "secret"]
+        urls = own + foreign + secret
+        program = """if True:
+            import sys, tenon
+            for url in sys.argv[1:]:
+                try:
+                    tenon.Client(["http://127.0.0.1:1", url], token="secret")
+                    print("accepted")
+                except ValueError as error:
+                    print(error)
+            tenon.Client(["http://192.0.2.1:1"], token="secret", allow_plain_http=True)"""
+        of_python = run(sys.executable, "-c", program, *urls, cwd=SOURCES["Python"]).stdout.splitlines()
+        of_java = self.run_java(f"""
+            for (String url : List.of({json.dumps(urls)[1:-1]})) attempt(() -> new Tenon(List.of("http://127.0.0.1:1", url), "secret"));
+            Tenon.allowingPlainHttp(List.of("http://192.0.2.1:1"), "secret");""")
+        expected = ["accepted"] * len(own) + ["in clear text"] * len(foreign) + ["must be"] * len(secret)
+        for lines in of_python, of_java:
+            for line, words in zip(lines, expected, strict=True):
+                self.assertIn(words, line)
+                self.assertNotIn("secret", line)
+
+    def test_java_refuses_text_that_utf8_would_change(self) -> None:
+        *halves, whole, binary = self.run_java(r"""
+            var keys = new Tenon(List.of(words[0]), words[1]).keyspace("default");
+            String half = "shop\uD83D";
+            attempt(() -> keys.put(half, "1"));
+            attempt(() -> keys.put("half", half));
+            attempt(() -> Tuple.pack("name", List.of(half)));
+            attempt(() -> Range.prefix(half));
+            attempt(() -> keys.once(Bytes.of("half"), Map.of("to", half), null, tx -> 1));
+            attempt(() -> keys.once(Bytes.of("half"), 1, null, tx -> half));
+            attempt(() -> Tuple.pack(half + "\uDE00"));
+            attempt(() -> new Item(Bytes.of("a"), Bytes.of(new byte[] {-1}), 1).text());""")
+        self.assertEqual(["half a surrogate pair" in line for line in halves], [True] * 6, halves)
+        self.assertEqual(whole, "accepted")
+        self.assertIn("MALFORMED_VALUE", binary)
+
+    def test_a_scan_that_fits_into_a_page_is_one_request(self) -> None:
+        proxy = self.proxy()
+        for driver in self.drivers():
+            driver.connect(self.cluster, endpoints=[proxy.url])
+
+            def is_one_request(driver=driver) -> bool:
+                proxy.requests.clear()
+                self.assertEqual(driver.ask("scan", prefix="unused/"), [])
+                return proxy.requests.count(b" HTTP/1.1") == 1
+
+            # On a busy machine, an attempt can time out.
+            eventually(is_one_request, what=f"{driver.name} sends one request")
+
+    def test_a_client_leaves_a_running_node_when_another_names_a_newer_epoch(self) -> None:
+        for driver in self.drivers():
+            with self.subTest(driver.name):
+                survivor = self.proxy()
+                driver.connect(self.cluster, endpoints=[self.cluster.origins["n1"], survivor.url])
+                eventually(lambda driver=driver: driver.ask("watch", prefix="quiet/", timeoutMs=1000) == "open")
+                survivor.epoch_fate = lambda _: reply(200, '{"ok":true}', f"Tenon-Epoch: {1 << 32}\r\n")
+                self.assert_fails(driver.ask("next"), "unavailable")
+                self.assertEqual(driver.ask("put", key="ended", value="1", timeoutMs=500)["error"], "unavailable")
+                self.assertEqual(self.ask("GET", "/v1/kv/default/ended").status, 404)
+                self.assertEqual(driver.ask("end"), "closed")
 
     def test_a_token_without_the_right_is_denied(self) -> None:
         for driver in self.drivers():
@@ -282,6 +362,21 @@ class HTTP(DriverTest):
                 keys.put(f"fork/{child}", number)
                 assert keys.get(f"fork/{child}").text == number
             sys.exit(child and os.wait()[1] != 0)"""
+        run(sys.executable, "-c", program, self.cluster.origins["n1"], self.cluster.admin, PATIENCE, cwd=SOURCES["Python"])
+
+    def test_a_forked_python_process_leaves_the_lock_and_the_watch_to_its_parent(self) -> None:
+        program = """if True:
+            import os, sys, tenon, unittest
+            keys = tenon.Client(sys.argv[1:2], token=sys.argv[2], timeout=int(sys.argv[3])).keyspace("default")
+            with keys.lock("forked/lock", lease=600) as lock, keys.watch(tenon.Range.only("forked/key")) as watch:
+                keys.put("forked/key", "1")
+                if os.fork() == 0:
+                    unittest.TestCase().assertRaises(tenon.Invalid, next, watch)
+                    sys.exit(lock.is_held)
+                assert os.wait()[1] == 0
+                assert keys.get("forked/lock").text == lock.holder
+                assert next(watch).changes == [tenon.Put(b"forked/key", b"1")]
+            assert keys.get("forked/lock") is None"""
         run(sys.executable, "-c", program, self.cluster.origins["n1"], self.cluster.admin, PATIENCE, cwd=SOURCES["Python"])
 
     def test_a_signal_handler_can_close_a_waiting_python_watch(self) -> None:

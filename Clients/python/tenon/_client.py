@@ -6,7 +6,8 @@ import ssl
 from collections.abc import Callable, Sequence
 from typing import Any, Self, TypeVar
 
-from . import _transaction
+from . import _endpoints, _transaction
+from ._errors import Invalid
 from ._lock import Lock
 from ._reads import ALL, Calls, Reader, Snapshot
 from ._transaction import Transaction
@@ -18,6 +19,7 @@ from ._values import (
     Data,
     Json,
     Range,
+    addition_json,
     condition_json,
     merged,
     range_json,
@@ -46,18 +48,32 @@ class Keyspace(Reader):
         return bool(self._write(step_json("delete", key), when)["found"])
 
     def add(
-        self, key: Data, amount: int, *, minimum: int = INT_MIN, maximum: int = INT_MAX, expires_in: float | None = None
+        self,
+        key: Data,
+        amount: int,
+        *,
+        minimum: int = INT_MIN,
+        maximum: int = INT_MAX,
+        expires_in: float | None = None,
+        keep_expiry: bool = True,
     ) -> int:
         """Adds to a decimal number, and returns the sum. A key without a value counts as 0.
 
+        The sum keeps the TTL of the value. `expires_in` counts for a value without one, or without `keep_expiry`.
         Raises `ConditionFailed` if the value is no number, or if the sum would leave its bounds.
         """
-        request = step_json("add", key, expires_in, amount=amount, min=minimum, max=maximum)
+        request = addition_json(key, amount, (minimum, maximum), expires_in, keep_expiry)
         return int(self._write(request)["value"])
 
-    def delete_range(self, keys: Range) -> None:
-        """Deletes all keys of a range. Each tablet deletes its part at an instant of its own."""
-        self._calls.run({"op": "deleteRange"} | range_json(keys), is_write=True)
+    def delete_range(self, keys: Range, *, open_ended: bool = False) -> None:
+        """Deletes all keys of a range. Each tablet deletes its part at an instant of its own.
+
+        A range without a start or an end, such as that of an empty prefix, needs `open_ended`.
+        """
+        is_open = not keys.start or keys.end is None
+        if is_open and not open_ended:
+            raise Invalid("the range has no start or no end: to delete all these keys, pass open_ended=True")
+        self._calls.run({"op": "deleteRange"} | range_json(keys) | ({"all": True} if is_open else {}), is_write=True)
 
     def transaction(self, work: Callable[[Transaction], Result]) -> Result:
         """Runs a function whose reads and writes take effect at one instant. Returns its result.
@@ -77,7 +93,7 @@ class Keyspace(Reader):
         and `request` without floats. So any process can repeat the call after any error, and gets
         the first result. Another request raises `KeyReused`.
 
-        The key is deleted after `expires_in`, or else after the keyspace's default lifetime.
+        The key is deleted after `expires_in`, or else after a hundred years. No default TTL shortens this.
         """
         return self.transaction(_transaction.once(key, request, work, expires_in))
 
@@ -117,6 +133,7 @@ class Client:
         ca: str | os.PathLike[str] | None = None,
         certificate: tuple[str | os.PathLike[str], str | os.PathLike[str]] | None = None,
         timeout: float = 10,
+        allow_plain_http: bool = False,
     ) -> None:
         """Creates a client, which connects at its first call.
 
@@ -126,13 +143,14 @@ class Client:
             ca: The file `ca.pem` of the cluster; None trusts the authorities of the system.
             certificate: The files `client.pem` and `client.key`.
             timeout: The longest time for a call with all its attempts, in seconds.
+            allow_plain_http: Whether `http://` may carry the token beyond loopback, such as to a proxy.
         """
         tls = None
         if ca or certificate:
             tls = ssl.create_default_context(cafile=ca)
             if certificate:
                 tls.load_cert_chain(*certificate)
-        self._transport = Transport(endpoints, token.strip(), tls)
+        self._transport = Transport(_endpoints.parsed(endpoints, tls is not None, allow_plain_http), token.strip(), tls)
         self._timeout = timeout
 
     def keyspace(self, name: str) -> Keyspace:

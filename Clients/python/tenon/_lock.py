@@ -1,6 +1,7 @@
 """Locks that a thread renews."""
 
 import math
+import os
 import threading
 import time
 from typing import Self
@@ -20,7 +21,7 @@ class Lock:
     """A lock that this process holds until `release`, or until the end of its `with` block.
 
     A stalled holder cannot know that it has lost the lock. So only `Transaction.require` and
-    `token` make its writes safe.
+    `token` make its writes safe. A forked child neither holds nor releases its parent's lock.
     """
 
     def __init__(self, calls: Calls, key: bytes, lease: float, wait: float | None) -> None:
@@ -33,6 +34,7 @@ class Lock:
         self.token = int(reply.json["token"])
         """The fencing token, which rises from holder to holder."""
         self._renewed_at: float = reply.sent_at + reply.json["waitedMs"] / 1000
+        self._process = os.getpid()
         self._loss: TenonError | None = None
         self._is_released = threading.Event()
         threading.Thread(target=self._renew, name="tenon-lock", daemon=True).start()
@@ -40,12 +42,12 @@ class Lock:
     @property
     def is_held(self) -> bool:
         """Whether the lease still runs, as far as this process knows."""
-        is_over = self._is_released.is_set() or self._loss is not None
+        is_over = self._is_released.is_set() or self._loss is not None or self._process != os.getpid()
         return not is_over and time.monotonic() < self._lease_end()
 
     def release(self) -> None:
         """Releases the lock. Raises `LockLost` if it was not renewed in time, and `Denied` if it may stay."""
-        if self._is_released.is_set():
+        if self._is_released.is_set() or self._process != os.getpid():
             return
         was_held = self.is_held
         self._is_released.set()

@@ -39,7 +39,7 @@ class Calls:
         return self.transport.send(request, self.end()).json
 
     def get_many(self, keys: list[bytes]) -> list[Item | None]:
-        """Reads keys, each at an instant of its own unless `at` is set."""
+        """Reads keys at one instant."""
         if not keys:
             return []
         answer = self._read({"op": "getMany", "keys64": [to_base64(key) for key in keys]})
@@ -50,11 +50,26 @@ class Calls:
         cursor = {} if after is None else {"after": after}
         options = {"op": "page", "limit": limit, "reverse": reverse}
         answer = self._read(options | range_json(keys) | cursor)
-        items = [Item(bytes_in(item, "key"), bytes_in(item, "value"), int(item["version"])) for item in answer["items"]]
-        return Page(items, answer.get("next"))
+        return Page(_items_in(answer), answer.get("next"))
+
+    def scan(self, keys: Range, limit: int | None, reverse: bool) -> Iterator[Item]:
+        """Reads a range. The token of each page carries the instant of the first page."""
+        token: Json = {}
+        while limit != 0 and keys.start != keys.end:
+            options = {"op": "scan", "limit": min(limit or PAGE_ITEMS, PAGE_ITEMS), "reverse": reverse}
+            answer = self._read(options | range_json(keys) | token)
+            yield from _items_in(answer)
+            if "page" not in answer:
+                return
+            token = {"page": answer["page"]}
+            limit = None if limit is None else limit - len(answer["items"])
 
     def _read(self, body: Json) -> Json:
         return self.run(body if self.at is None else body | {"at": str(self.at)})
+
+
+def _items_in(answer: Json) -> list[Item]:
+    return [Item(bytes_in(item, "key"), bytes_in(item, "value"), int(item["version"])) for item in answer["items"]]
 
 
 class Reader:
@@ -68,7 +83,7 @@ class Reader:
         return self.get_many([key])[0]
 
     def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
-        """Reads several keys with one request. Their values may have 8 MiB together."""
+        """Reads several keys at one instant. Their values may have 8 MiB together."""
         wanted = [to_bytes(key) for key in keys]
         for key in wanted:
             self._require(Range.only(key))
@@ -80,14 +95,12 @@ class Reader:
         return self._calls.page(keys, limit, after, reverse)
 
     def scan(self, keys: Range = ALL, *, limit: int | None = None, reverse: bool = False) -> Iterator[Item]:
-        """Yields the items of a range in order. It reads each page when the loop needs it."""
-        cursor = None
-        while limit != 0:
-            page = self.page(keys, min(limit or PAGE_ITEMS, PAGE_ITEMS), after=cursor, reverse=reverse)
-            yield from page.items
-            if (cursor := page.next) is None:
-                return
-            limit = None if limit is None else limit - len(page.items)
+        """Yields the items of a range in order, as they were at one instant.
+
+        It reads each page when the loop needs it. After a long pause of the loop, it raises `HistoryGone`.
+        """
+        self._require(keys)
+        return self._calls.scan(keys, limit, reverse)
 
     def _require(self, keys: Range) -> None:
         if not covers(self._ranges, keys):

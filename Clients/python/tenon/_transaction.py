@@ -39,6 +39,7 @@ from ._values import (
     Item,
     Json,
     Range,
+    addition_json,
     bytes_in,
     covers,
     item_in,
@@ -51,6 +52,8 @@ from ._values import (
 
 Result = TypeVar("Result")
 _READS_MAX = 4096
+# The longest TTL. A receipt without a TTL would get the keyspace's default, and its work could run again.
+_RECEIPT_SECONDS = 36_525 * 86_400
 _NUMBER = re.compile(rb"[+-]?[0-9]{1,19}|[0-9]{20}")
 
 
@@ -113,13 +116,21 @@ class Transaction:
         self._write(step_json("delete", key))
 
     def add(
-        self, key: Data, amount: int, *, minimum: int = INT_MIN, maximum: int = INT_MAX, expires_in: float | None = None
+        self,
+        key: Data,
+        amount: int,
+        *,
+        minimum: int = INT_MIN,
+        maximum: int = INT_MAX,
+        expires_in: float | None = None,
+        keep_expiry: bool = True,
     ) -> None:
         """Adds to a decimal number without reading it, so other additions cause no new run.
 
         If the sum would leave its bounds, the transaction raises `ConditionFailed`.
+        The TTL of the sum is as in `Keyspace.add`.
         """
-        self._write(step_json("add", key, expires_in, amount=amount, min=minimum, max=maximum))
+        self._write(addition_json(key, amount, (minimum, maximum), expires_in, keep_expiry))
 
     def adjust(self, key: Data, amount: int, *, minimum: int = INT_MIN, maximum: int = INT_MAX) -> None:
         """Adds like `add`, without waiting for other transactions that adjust the key."""
@@ -182,7 +193,7 @@ class Transaction:
         return items
 
     def _needs_check(self, earlier: "Transaction | None") -> bool:
-        """Whether the reads can contradict each other. A page is not one instant."""
+        """Whether the reads can contradict each other."""
         if self._holders:
             return True
         if earlier is None:
@@ -288,8 +299,8 @@ def once(
         if stored := tx.get(key):
             receipt = stored.value
         else:
-            receipt = json.dumps({"request": digest, "result": work(tx)}, allow_nan=False).encode()
-            tx.put(key, receipt, expires_in=expires_in)
+            receipt = json.dumps({"request": digest, "result": work(tx)}, allow_nan=False, ensure_ascii=False).encode()
+            tx.put(key, receipt, expires_in=_RECEIPT_SECONDS if expires_in is None else expires_in)
         try:
             fields = json.loads(receipt)
             first, result = fields["request"], fields["result"]

@@ -1,5 +1,6 @@
 """Sends requests to any node that answers, and repeats them so that a write runs once."""
 
+import contextlib
 import email.utils
 import http.client
 import itertools
@@ -12,9 +13,9 @@ import threading
 import time
 import urllib.parse
 import uuid
-from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from ._epochs import Epochs
 from ._errors import Denied, Invalid, Outcome, TenonError, TooLarge, Unavailable
 from ._values import Json, error_in, milliseconds
 
@@ -59,12 +60,13 @@ class Reply:
 
     node: int
     sent_at: float
+    epoch: int = 0
     json: Json = field(default_factory=dict)
     stream: tuple[http.client.HTTPResponse, socket.socket] | None = None
 
 
 class _Failure(Exception):
-    """A failed attempt. The status is None unless Tenon has answered."""
+    """A failed attempt. The status is None unless a node of the newest epoch has answered."""
 
     def __init__(self, error: TenonError, status: int | None = None, pause: float = 0) -> None:
         self.error, self.status, self.pause = error, status, pause
@@ -73,11 +75,8 @@ class _Failure(Exception):
 class Transport:
     """The connections of a client. It stays with a node until that node fails."""
 
-    def __init__(self, endpoints: Sequence[str], token: str, tls: ssl.SSLContext | None) -> None:
-        self._nodes = [urllib.parse.urlsplit(endpoint) for endpoint in endpoints]
-        schemes = ("https",) if tls else ("http", "https")
-        if not self._nodes or not all(n.scheme in schemes and n.hostname for n in self._nodes):
-            raise ValueError(f"the endpoints {endpoints} must be a list of URLs of {' or '.join(schemes)}")
+    def __init__(self, nodes: list[urllib.parse.SplitResult], token: str, tls: ssl.SSLContext | None) -> None:
+        self._nodes = nodes
         if not (token.isascii() and token.isprintable()):
             raise ValueError("the token has a character that no token has")
         if tls is None and any(node.scheme == "https" for node in self._nodes):
@@ -86,6 +85,7 @@ class Transport:
         self._headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
         self._mutex = threading.Lock()
         self._idle: list[list[tuple[http.client.HTTPConnection, float]]] = [[] for _ in self._nodes]
+        self._epochs = Epochs(len(nodes))
         self._process = os.getpid()
         self._current = 0
         self._is_closed = False
@@ -93,6 +93,7 @@ class Transport:
 
     def close(self) -> None:
         """Closes the idle connections, and refuses further attempts."""
+        self._notice_fork()
         self._is_closed = True
         for node in range(len(self._nodes)):
             self._close_idle(node)
@@ -103,13 +104,21 @@ class Transport:
             if self._current == node:
                 self._current = (node + 1) % len(self._nodes)
 
+    def is_outdated(self, stream: Reply) -> bool:
+        """Whether a recovery has ended the epoch of an open stream."""
+        self._epochs.refresh(self._ask_epoch, time.monotonic() + _PATIENCE_SECONDS)
+        return self._epochs.has_ended(stream.epoch)
+
     def send(self, request: Request, deadline: float) -> Reply:
         """Repeats a request until it has a definite answer, or until the monotonic `deadline`."""
+        self._notice_fork()
         key_offset = self._clock_offset
         key = _new_key(key_offset) if request.is_write else None
         patience, is_in_doubt, may_renew_key, refusals = _PATIENCE_SECONDS, False, request.is_write, 0
         error: TenonError = Unavailable("the timeout has passed before the request was sent")
         for failures in itertools.count():
+            if not self._is_closed:
+                self._epochs.refresh(self._ask_epoch, deadline)
             node, start = self._current, time.monotonic()
             if self._is_closed:
                 error = Invalid("the client is closed")
@@ -134,6 +143,8 @@ class Transport:
                 self.leave(node)
             if time.monotonic() - start > patience / 2:
                 patience *= _PATIENCE_GROWTH
+            elif status is None:
+                self._epochs.doubt()
             pause = max(pause, pause_after(failures))
             if time.monotonic() + pause >= deadline:
                 break
@@ -141,16 +152,35 @@ class Transport:
         error.outcome = Outcome.UNKNOWN if is_in_doubt else Outcome.NOT_APPLIED
         raise error
 
+    def _notice_fork(self) -> None:
+        """A child must not read its parent's answers, nor wait for its parent's threads."""
+        if self._process != os.getpid():
+            self._mutex = threading.Lock()
+            self._idle = [[] for _ in self._nodes]
+            self._epochs = Epochs(len(self._nodes), self._epochs.newest)
+            self._process = os.getpid()
+
+    def _ask_epoch(self, node: int) -> bool:
+        """Returns whether the node has answered. The first attempt can take a connection from before a restart."""
+        for _ in range(2):
+            with contextlib.suppress(_Failure):
+                self._attempt(node, Request("GET", "/health/live"), None, _PATIENCE_SECONDS)
+                return True
+        return False
+
     def _attempt(self, node: int, request: Request, key: str | None, patience: float) -> Reply:
         target, body = _encoded(request, patience)
         target = self._nodes[node].path.rstrip("/") + target
         headers = self._headers | request.headers | ({"Idempotency-Key": key} if key else {})
+        if self._epochs.newest:
+            headers["Tenon-Epoch"] = str(self._epochs.newest)
         connection = self._connection(node, patience)
         reply, stream = Reply(node, time.monotonic()), connection.sock
         try:
             stream.settimeout(patience + request.wait + len(body) / _UPLOAD_BYTES_PER_SECOND_MIN)
             connection.request(request.method, target, body, headers)
             response = connection.getresponse()
+            reply.epoch = self._epochs.note(response.getheader("Tenon-Epoch", ""))
             if response.getheader("Content-Type", "").startswith("text/event-stream"):
                 reply.stream = response, stream
                 return reply
@@ -163,6 +193,9 @@ class Transport:
             message = f"{self._nodes[node].netloc} has not answered: {cause}"
             raise _Failure(Unavailable(message, Outcome.UNKNOWN)) from cause
         self._give_back(node, connection)
+        if self._epochs.has_ended(reply.epoch):
+            message = f"a recovery has ended the epoch of {self._nodes[node].netloc}: remove it from the endpoints"
+            raise _Failure(Unavailable(message, error_in(reply.json).outcome))
         # A starting node does not know the cluster's time.
         if response.status != http.HTTPStatus.SERVICE_UNAVAILABLE:
             self._set_clock(response.getheader("Date", ""))
@@ -173,8 +206,6 @@ class Transport:
 
     def _connection(self, node: int, patience: float) -> http.client.HTTPConnection:
         with self._mutex:
-            if self._process != os.getpid():  # After a fork, a process could read its parent's answers.
-                self._process, self._idle = os.getpid(), [[] for _ in self._nodes]
             while self._idle[node]:
                 connection, idle_since = self._idle[node].pop()
                 if time.monotonic() - idle_since < _IDLE_SECONDS_MAX:

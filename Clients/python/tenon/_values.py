@@ -127,6 +127,12 @@ def step_json(op: str, key: Data, expires_in: float | None = None, **fields: obj
     return {"op": op, "key64": to_base64(key)} | fields | lifetime
 
 
+def addition_json(key: Data, amount: int, bounds: tuple[int, int], expires_in: float | None, keep_expiry: bool) -> Json:
+    """Returns an addition, as a request or as a step."""
+    keeping = {} if expires_in is None and keep_expiry else {"keepLifetime": keep_expiry}
+    return step_json("add", key, expires_in, amount=amount, min=bounds[0], max=bounds[1]) | keeping
+
+
 def item_in(answer: Json, key: bytes) -> Item | None:
     """Returns the value of an answer with the field `found`."""
     if not answer.get("found"):

@@ -3,13 +3,14 @@
 import contextlib
 import http.client
 import json
+import os
 import socket
 import threading
 import time
 from dataclasses import dataclass
 from typing import Self, TypeAlias
 
-from ._errors import Conflict, Overloaded, Unavailable
+from ._errors import Conflict, Invalid, Overloaded, Unavailable
 from ._reads import Calls
 from ._transport import Reply, Request
 from ._values import Json, Range, bytes_in, error_in
@@ -66,6 +67,7 @@ class Watch:
             self._query["to"] = keys.end
         self._mutex = threading.Lock()
         self._reply: Reply | None = None
+        self._process = os.getpid()
         self._is_closed = False
         self.position = "" if after is None else str(after)
         """The position behind all events so far. It also advances while no key changes."""
@@ -76,6 +78,8 @@ class Watch:
         return self
 
     def __next__(self) -> Event:
+        if self._process != os.getpid():
+            raise Invalid("a forked child would take events from its parent: start a watch after `position`")
         try:
             with self._mutex:
                 while message := self._receive():
@@ -90,7 +94,7 @@ class Watch:
     def close(self) -> None:
         """Ends the watch, also from another thread or a signal handler while `next` waits."""
         self._is_closed = True
-        if (reply := self._reply) and reply.stream:
+        if (reply := self._reply) and reply.stream and self._process == os.getpid():
             with contextlib.suppress(OSError):
                 # The method of an SSLSocket would change its state under the waiting thread.
                 socket.socket.shutdown(reply.stream[1], socket.SHUT_RDWR)
@@ -117,6 +121,8 @@ class Watch:
                 continue
             try:
                 message = _read_event(self._reply)
+                if self._calls.transport.is_outdated(self._reply):
+                    message = None
             except BaseException:
                 self._disconnect()  # The next connection repeats the interrupted event.
                 raise

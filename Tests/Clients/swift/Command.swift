@@ -41,6 +41,12 @@ struct Command {
         return try keys.map { try data($0).tenonBytes }
     }
 
+    /// The endpoints that replace those of the cluster's folder; nil for none.
+    var addresses: [String]? {
+        guard case .array(let all) = json["addresses"] else { return nil }
+        return all.compactMap { if case .string(let text) = $0 { text } else { nil } }
+    }
+
     func data(_ json: JSON?) throws -> any BytesConvertible {
         if case .string(let text) = json { return text }
         guard let tuple = json.flatMap({ TupleKey(json: $0) }) else { throw Wrong(json: self.json) }

@@ -24,7 +24,7 @@ struct Driver {
             var configuration = cluster.clientConfiguration
             configuration.timeout = connect.timeout ?? configuration.timeout
             next = try await withTenonClient(
-                endpoints: proxies?.map(\.address) ?? cluster.endpoints,
+                endpoints: proxies?.map(\.address) ?? connect.addresses ?? cluster.endpoints,
                 configuration: configuration
             ) { tenon in
                 let driver = Driver(keys: tenon.keyspace("default"), proxies: proxies ?? [])
@@ -78,6 +78,9 @@ struct Driver {
         case "unpack":
             let key = try TupleKey(bytes: Base64.decode(command.text("base64") ?? "") ?? Bytes())
             return .bool(key.parts == command.json["key"].flatMap { TupleKey(json: $0) }?.parts)
+        case "deleteAll":
+            _ = try await keys.deleteRange(from: Bytes(), to: nil)
+            return .null
         case "lost": return .integer(proxies.map(\.dropped).reduce(0, +))
         case "transfers": return .integer(try await transfers(command))
         case "transaction", "once", "snapshot", "watch", "lock": return try await open(command)
@@ -104,7 +107,9 @@ struct Driver {
             guard let lifetime else {
                 return .integer(try await keys.add(amount, to: key, within: command.bounds))
             }
-            return .integer(try await keys.add(amount, to: key, lifetime: .set(lifetime)))
+            let ttl: SumLifetime =
+                command.json["keep"] == nil ? .keep(orSet: lifetime) : .set(lifetime)
+            return .integer(try await keys.add(amount, to: key, lifetime: ttl))
         case ("guarded", _, let lock?):
             let step = TransactionStep.put(key, try command.bytes("value"))
             return .bool(try await keys.transaction(if: [lock.condition], then: [step]).succeeded)

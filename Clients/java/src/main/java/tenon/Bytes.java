@@ -2,6 +2,9 @@ package tenon;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.nio.ByteBuffer;
+import java.nio.CharBuffer;
+import java.nio.charset.CharacterCodingException;
 import java.util.Arrays;
 import java.util.Base64;
 
@@ -11,8 +14,19 @@ public final class Bytes implements Comparable<Bytes> {
 
   Bytes(byte[] array) { this.array = array; }
 
-  /** Returns the text in UTF-8. */
-  public static Bytes of(String text) { return new Bytes(text.getBytes(UTF_8)); }
+  /**
+   * Returns the text in UTF-8.
+   *
+   * @throws IllegalArgumentException if the text has half a surrogate pair, which UTF-8 cannot encode
+   */
+  public static Bytes of(String text) {
+    try {
+      ByteBuffer encoded = UTF_8.newEncoder().encode(CharBuffer.wrap(text.toCharArray()));
+      return new Bytes(Arrays.copyOf(encoded.array(), encoded.limit()));
+    } catch (CharacterCodingException cause) {
+      throw new IllegalArgumentException("the text has half a surrogate pair: cut it between code points", cause);
+    }
+  }
 
   /** Returns a copy of the array. */
   public static Bytes of(byte[] array) { return new Bytes(array.clone()); }
@@ -20,7 +34,7 @@ public final class Bytes implements Comparable<Bytes> {
   /** Returns a copy of the bytes. */
   public byte[] toArray() { return array.clone(); }
 
-  /** Returns the bytes, decoded from UTF-8. */
+  /** Returns the bytes for display. Bytes that are not UTF-8 appear as U+FFFD. */
   @Override public String toString() { return new String(array, UTF_8); }
 
   @Override public int compareTo(Bytes other) { return Arrays.compareUnsigned(array, other.array); }

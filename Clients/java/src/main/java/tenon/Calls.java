@@ -27,8 +27,9 @@ record Calls(Transport transport, String keyspace, long timeout, Long deadline, 
         .with("expiresInMs", lifetime == null ? null : lifetime.toMillis());
   }
 
-  static Json addition(String op, Bytes key, long amount, long min, long max, Duration lifetime) {
-    return operation(op, key, lifetime).with("amount", amount).with("min", min).with("max", max);
+  static Json addition(String op, Bytes key, long amount, long min, long max, Duration lifetime, boolean keeps) {
+    return operation(op, key, lifetime).with("amount", amount).with("min", min).with("max", max)
+        .with("keepLifetime", lifetime == null && keeps ? null : keeps);
   }
 
   Json run(Json body, boolean isWrite) {
@@ -46,8 +47,23 @@ record Calls(Transport transport, String keyspace, long timeout, Long deadline, 
   Page page(Range keys, int limit, String after, boolean reverse) {
     Json request = keys.json().with("op", "page").with("limit", limit).with("after", after).with("reverse", reverse);
     Json answer = run(request.with("at", at), false);
-    var items = answer.list("items").stream()
-        .map(item -> new Item(item.bytes("key"), item.bytes("value"), item.number("version")));
-    return new Page(items.toList(), answer.text("next"));
+    return new Page(items(answer), answer.text("next"));
+  }
+
+  /** Reads a range. The token of each page carries the instant of the first page. */
+  List<Item> scan(Range keys, int limit, boolean reverse) {
+    List<Item> items = new ArrayList<>();
+    for (String token = null; items.size() != limit && !keys.from().equals(keys.to()); ) {
+      Json request = keys.json().with("op", "scan").with("limit", Math.min(limit - items.size(), PAGE_ITEMS));
+      Json answer = run(request.with("page", token).with("reverse", reverse).with("at", at), false);
+      items.addAll(items(answer));
+      if ((token = answer.text("page")) == null) break;
+    }
+    return items;
+  }
+
+  private static List<Item> items(Json answer) {
+    return answer.list("items").stream()
+        .map(item -> new Item(item.bytes("key"), item.bytes("value"), item.number("version"))).toList();
   }
 }

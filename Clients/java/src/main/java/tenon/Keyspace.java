@@ -9,6 +9,9 @@ import tenon.TenonException.Kind;
 
 /** The keys of one keyspace. Reads see the newest values, and each write runs at most once. */
 public final class Keyspace extends PagedReads {
+  /** The longest TTL. A receipt without a TTL would get the keyspace's default, and its work could run again. */
+  private static final Duration RECEIPT_LIFETIME = Duration.ofDays(36_525);
+
   Keyspace(Calls calls) { super(calls, List.of(Range.ALL)); }
 
   /** Returns the same keyspace with another timeout for each call. */
@@ -39,13 +42,27 @@ public final class Keyspace extends PagedReads {
   /** Adds to a decimal number, and returns the sum. A key without a value counts as 0. */
   public long add(Bytes key, long amount) { return add(key, amount, Long.MIN_VALUE, Long.MAX_VALUE, null); }
 
-  /** Adds to a number, unless the sum would leave its bounds. The lifetime of the sum may be null. */
+  /** Adds within bounds. The sum keeps the TTL of the value; without one, it gets {@code lifetime}, unless null. */
   public long add(Bytes key, long amount, long min, long max, Duration lifetime) {
-    return calls.run(Calls.addition("add", key, amount, min, max, lifetime), true).number("value");
+    return add(key, amount, min, max, lifetime, true);
+  }
+
+  /** Adds within bounds. Without {@code keepsExpiry}, each addition starts {@code lifetime} again. */
+  public long add(Bytes key, long amount, long min, long max, Duration lifetime, boolean keepsExpiry) {
+    return calls.run(Calls.addition("add", key, amount, min, max, lifetime, keepsExpiry), true).number("value");
   }
 
   /** Deletes all keys of a range. Each tablet deletes its part at an instant of its own. */
-  public void deleteRange(Range keys) { calls.run(keys.json().with("op", "deleteRange"), true); }
+  public void deleteRange(Range keys) { deleteRange(keys, false); }
+
+  /** Deletes a range. One without a start or an end, such as that of an empty prefix, needs {@code openEnded}. */
+  public void deleteRange(Range keys, boolean openEnded) {
+    boolean isOpen = keys.from().array.length == 0 || keys.to() == null;
+    if (isOpen && !openEnded) {
+      throw Kind.INVALID.error("the range has no start or no end: to delete all these keys, pass openEnded");
+    }
+    calls.run(keys.json().with("op", "deleteRange").with("all", isOpen ? true : null), true);
+  }
 
   /**
    * Runs a function whose reads and writes take effect at one instant, and returns its result.
@@ -65,7 +82,7 @@ public final class Keyspace extends PagedReads {
    * any error, and gets the first result. Another request fails as KEY_REUSED. Requests and results consist of null,
    * String, Boolean, Integer, Long, List and Map. An Integer comes back as a Long.
    *
-   * @param lifetime the time after which the key is deleted; null for the keyspace's default, usually never
+   * @param lifetime the time after which the key is deleted; null for a hundred years, also under a default TTL
    */
   public <E extends Exception> Object once(Bytes key, Object request, Duration lifetime, Transaction.Work<?, E> work)
       throws E {
@@ -75,7 +92,7 @@ public final class Keyspace extends PagedReads {
       if (stored == null) {
         Json fresh = new Json().with("request", digest);
         fresh.fields().put("result", work.run(tx));
-        tx.put(key, stored = Json.encoded(fresh), lifetime);
+        tx.put(key, stored = Json.encoded(fresh), lifetime == null ? RECEIPT_LIFETIME : lifetime);
       }
       Json receipt = Json.parse(stored.toString());
       if (!receipt.has("request")) throw Kind.MALFORMED_VALUE.error("the value of " + key + " is no receipt");

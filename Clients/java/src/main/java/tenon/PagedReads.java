@@ -24,13 +24,8 @@ public abstract sealed class PagedReads implements Reads permits Keyspace, Snaps
   }
 
   @Override public List<Item> scan(Range keys, int limit, boolean reverse) {
-    List<Item> items = new ArrayList<>();
-    for (String cursor = null; items.size() != limit; ) {
-      Page page = page(keys, Math.min(limit - items.size(), Calls.PAGE_ITEMS), cursor, reverse);
-      items.addAll(page.items());
-      if ((cursor = page.next()) == null) break;
-    }
-    return items;
+    require(keys);
+    return calls.scan(keys, limit, reverse);
   }
 
   private void require(Range keys) {

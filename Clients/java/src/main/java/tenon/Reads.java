@@ -3,7 +3,7 @@ package tenon;
 import java.util.List;
 import java.util.Optional;
 
-/** The reads of a {@link Keyspace}, a {@link Snapshot} and a {@link Transaction}. */
+/** The reads of a {@link Keyspace}, a {@link Snapshot} and a {@link Transaction}. Each call sees one instant. */
 public interface Reads {
   /** Reads several keys with one request. Their values may have 8 MiB together. */
   List<Optional<Item>> getMany(List<Bytes> keys);

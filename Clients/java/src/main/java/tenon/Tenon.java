@@ -21,10 +21,12 @@ import javax.net.ssl.*;
  */
 public final class Tenon implements AutoCloseable {
   private static final long TIMEOUT_MILLIS = 10_000;
+  private static final Pattern LOOPBACK =
+      Pattern.compile("(?i)localhost|\\[::1]|127(\\.(25[0-5]|2[0-4]\\d|1?\\d?\\d)){3}");
 
   private final Transport transport;
 
-  /** Creates a client without TLS of its own: for loopback, or for certificates that the JVM trusts. */
+  /** Creates a client without TLS of its own: for http on loopback, or for certificates that the JVM trusts. */
   public Tenon(List<String> endpoints, String token) { this(endpoints, token, null); }
 
   /**
@@ -34,12 +36,21 @@ public final class Tenon implements AutoCloseable {
    * @param token a service token, from {@code tenon access token create}
    * @param tls the context for https, for example from {@link #tls}; null for the default of the JVM
    */
-  public Tenon(List<String> endpoints, String token, SSLContext tls) {
-    List<URI> urls = endpoints.stream().map(url -> URI.create(url.replaceAll("/+$", ""))).toList();
+  public Tenon(List<String> endpoints, String token, SSLContext tls) { this(endpoints, token, tls, false); }
+
+  /** Creates a client for which http may carry the token beyond loopback, such as to a proxy. */
+  public static Tenon allowingPlainHttp(List<String> endpoints, String token) {
+    return new Tenon(endpoints, token, null, true);
+  }
+
+  private Tenon(List<String> endpoints, String token, SSLContext tls, boolean allowsPlainHttp) {
     String schemes = tls == null ? "https?" : "https";
-    if (urls.isEmpty() || !endpoints.stream().allMatch(url -> url.matches(schemes + "://[^/].*"))) {
-      throw new IllegalArgumentException("the endpoints " + endpoints + " must be URLs of " + schemes);
+    // The error repeats no URL, because a wrong one can contain a secret.
+    if (endpoints.isEmpty() || !endpoints.stream().allMatch(url -> url.matches(schemes + "://[^/@]+(/.*)?"))) {
+      throw new IllegalArgumentException("the endpoints must be URLs of " + schemes + ", without a user or a password");
     }
+    List<URI> urls = endpoints.stream().map(url -> URI.create(url.replaceAll("/+$", ""))).toList();
+    if (!allowsPlainHttp) urls.forEach(Tenon::requirePrivacy);
     if (!token.strip().matches("[ -~]*")) throw new IllegalArgumentException("the token has an invalid character");
     boolean needsDefault = tls == null && urls.stream().anyMatch(url -> url.getScheme().equals("https"));
     var sockets = needsDefault ? (SSLSocketFactory) SSLSocketFactory.getDefault() : null;
@@ -72,6 +83,12 @@ public final class Tenon implements AutoCloseable {
 
   /** Closes the connections. Close locks and watches first. */
   @Override public void close() { transport.close(); }
+
+  private static void requirePrivacy(URI url) {
+    if (url.getScheme().equals("https") || url.getHost() != null && LOOPBACK.matcher(url.getHost()).matches()) return;
+    throw new IllegalArgumentException(
+        "http would send the token to " + url.getAuthority() + " in clear text: use https, or allowingPlainHttp");
+  }
 
   private static Certificate[] certificates(Path file) throws IOException, GeneralSecurityException {
     var all = new ByteArrayOutputStream();

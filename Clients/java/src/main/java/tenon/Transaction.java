@@ -80,14 +80,19 @@ public final class Transaction implements Reads {
   /** Adds to a decimal number without reading it, so other additions cause no new run. */
   public void add(Bytes key, long amount) { add(key, amount, Long.MIN_VALUE, Long.MAX_VALUE, null); }
 
-  /** Adds to a number. If the sum would leave its bounds, the transaction fails. The lifetime may be null. */
+  /** Adds like {@link Keyspace#add(Bytes, long, long, long, Duration)}. A sum out of bounds fails the transaction. */
   public void add(Bytes key, long amount, long min, long max, Duration lifetime) {
-    write(key, Calls.addition("add", key, amount, min, max, lifetime));
+    add(key, amount, min, max, lifetime, true);
+  }
+
+  /** Adds within bounds. Without {@code keepsExpiry}, each addition starts {@code lifetime} again. */
+  public void add(Bytes key, long amount, long min, long max, Duration lifetime, boolean keepsExpiry) {
+    write(key, Calls.addition("add", key, amount, min, max, lifetime, keepsExpiry));
   }
 
   /** Adds to a number within bounds, without waiting for other transactions that adjust the key. */
   public void adjust(Bytes key, long amount, long min, long max) {
-    write(key, Calls.addition("adjust", key, amount, min, max, null));
+    write(key, Calls.addition("adjust", key, amount, min, max, null, true));
   }
 
   /** Stores a value under a new key, in the order of commits. The run cannot read it. */
@@ -202,7 +207,7 @@ public final class Transaction implements Reads {
     return items;
   }
 
-  /** Whether the reads can contradict each other. A page is not one instant. */
+  /** Whether the reads can contradict each other. */
   private boolean needsCheck(Transaction earlier) {
     if (earlier == null) return reads.size() > 1 || !scanned.isEmpty();
     return !reads.keySet().stream().allMatch(earlier::knows)

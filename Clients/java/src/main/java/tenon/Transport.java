@@ -32,9 +32,12 @@ final class Transport {
     }
   }
 
-  /** The result of an attempt: an error, JSON, or the stream of a watch. The status is 0 unless Tenon has answered. */
-  record Reply(int node, long sentAt, int status, TenonException error, Json json, Connection stream) {
-    Reply(TenonException error) { this(0, 0, 0, error, new Json(), null); }
+  /**
+   * The result of an attempt: an error, JSON, or the stream of a watch. The status is 0 unless a node of the newest
+   * epoch has answered.
+   */
+  record Reply(int node, long sentAt, int status, long epoch, TenonException error, Json json, Connection stream) {
+    Reply(TenonException error) { this(0, 0, 0, 0, error, new Json(), null); }
   }
 
   record Node(URI url, BlockingDeque<Connection> idle) {
@@ -50,6 +53,7 @@ final class Transport {
   final List<Node> nodes;
   private final String token;
   private final SSLSocketFactory tls;
+  private final Epochs epochs;
   private final AtomicInteger current = new AtomicInteger();
   private volatile long clockOffset;
   private volatile String lastDate = "";
@@ -59,6 +63,7 @@ final class Transport {
     this.nodes = urls.stream().map(url -> new Node(url, new LinkedBlockingDeque<>(IDLE_CONNECTIONS_MAX))).toList();
     this.token = token;
     this.tls = tls;
+    epochs = new Epochs(urls.size(), this::askEpoch);
   }
 
   /** Returns the time of the monotonic clock. */
@@ -87,6 +92,12 @@ final class Transport {
   /** Turns to the next node, unless another thread has already left {@code node}. */
   void leave(int node) { current.compareAndSet(node, (node + 1) % nodes.size()); }
 
+  /** Whether a recovery has ended the epoch of an open stream. */
+  boolean isOutdated(Reply stream) {
+    epochs.refresh(now() + PATIENCE);
+    return epochs.hasEnded(stream.epoch);
+  }
+
   Reply send(Request request, long deadline) { return send(request, deadline, PATIENCE_MAX); }
 
   /** Repeats a request until it has a definite answer, or until the deadline. */
@@ -96,6 +107,7 @@ final class Transport {
     boolean isInDoubt = false, mayRenewKey = request.isWrite;
     TenonException error = null;
     for (int failures = 0, refusals = 0; ; failures++) {
+      if (!isClosed) epochs.refresh(deadline);
       int node = current.get();
       long start = now();
       if (isClosed) error = Kind.INVALID.error("the client is closed");
@@ -115,12 +127,19 @@ final class Transport {
       // A node that answers may wait for an election, and the next node may be the lost one.
       if (reply.status == 0 || failures > 0 && reply.status != 429) leave(node);
       if (now() - start > patience / 2) patience = Math.min(patience * 3 / 2, patienceMax);
+      else if (reply.status == 0) epochs.doubt();
       long pause = Math.max(reply.json.number("retryAfterMs"), pauseAfter(failures));
       if (now() + pause >= deadline) break;
       pause(pause);
     }
     if (error == null) error = Kind.UNAVAILABLE.error("the timeout has passed before the request was sent");
     throw error.inDoubt(isInDoubt);
+  }
+
+  /** Returns whether the node has answered. The first attempt can take a connection from before a restart. */
+  private boolean askEpoch(int node) {
+    var request = new Request("GET", "/health/live?", false, 0);
+    return attempt(node, request, null, PATIENCE).error == null || attempt(node, request, null, PATIENCE).error == null;
   }
 
   private Reply attempt(int place, Request request, UUID key, long patience) {
@@ -134,6 +153,7 @@ final class Transport {
         + (request.body == null ? "timeoutMs=" + limit : "") + " HTTP/1.1\r\nHost: " + node.url.getRawAuthority()
         + "\r\nAuthorization: Bearer " + token + "\r\nContent-Type: application/json\r\n" + request.headers
         + (key == null ? "" : "Idempotency-Key: " + key + "\r\n")
+        + (epochs.newest() == 0 ? "" : "Tenon-Epoch: " + epochs.newest() + "\r\n")
         + "Content-Length: " + body.length + "\r\n\r\n";
     Connection connection = node.takeIdle();
     try {
@@ -146,19 +166,26 @@ final class Transport {
       long sentAt = now();
       long silence = patience + request.waits + body.length / UPLOAD_BYTES_PER_MILLI_MIN;
       int status = connection.exchange(head, body, (int) silence);
+      long epoch = epochs.note(connection.header("tenon-epoch"));
       if (connection.header("content-type").startsWith("text/event-stream")) {
-        return new Reply(place, sentAt, status, null, new Json(), connection);
+        return new Reply(place, sentAt, status, epoch, null, new Json(), connection);
       }
       Json json = Json.parse(connection.bodyUpTo(Connection.END));
       if (!json.is("ok") && !json.has("outcome")) throw new IOException("status " + status + " without Tenon's JSON");
       // A starting node does not know the cluster's time. A refused key can follow a jump of the client's clock.
       String date = connection.header("date");
-      if (status == 422 || status != 503 && !date.equals(lastDate)) setClock(date);
+      boolean hasEnded = epochs.hasEnded(epoch);
+      if (!hasEnded && (status == 422 || status != 503 && !date.equals(lastDate))) setClock(date);
       connection.idleSince = now();
       boolean isLast = connection.header("connection").equalsIgnoreCase("close");
       if (isLast || !node.idle.offerFirst(connection)) connection.close();
       if (isClosed) node.closeIdle();
-      return new Reply(place, sentAt, status, json.is("ok") ? null : TenonException.of(json, request.body), json, null);
+      if (hasEnded) {
+        String message = "a recovery has ended the epoch of " + node.url + ": remove it from the endpoints";
+        return new Reply(Kind.UNAVAILABLE.error(message).inDoubt(!"notApplied".equals(json.text("outcome"))));
+      }
+      TenonException error = json.is("ok") ? null : TenonException.of(json, request.body);
+      return new Reply(place, sentAt, status, epoch, error, json, null);
     } catch (IOException cause) {
       connection.close();
       node.closeIdle();

@@ -1,7 +1,5 @@
 package tenon;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import java.io.ByteArrayOutputStream;
 import java.math.BigInteger;
 import java.nio.BufferUnderflowException;
@@ -51,7 +49,7 @@ public final class Tuple {
       out.write(0);
     } else if (part instanceof Bytes || part instanceof String) {
       out.write(part instanceof Bytes ? BYTES : TEXT);
-      for (byte each : part instanceof Bytes bytes ? bytes.array : part.toString().getBytes(UTF_8)) {
+      for (byte each : (part instanceof Bytes bytes ? bytes : Bytes.of(part.toString())).array) {
         out.write(each);
         if (each == 0) out.write(ESCAPE);
       }

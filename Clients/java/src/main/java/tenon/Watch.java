@@ -68,6 +68,7 @@ public final class Watch implements AutoCloseable {
         reply = calls.transport().send(new Transport.Request("GET", target, headers, null, false, 0), deadline);
       }
       Json message = isClosed || Thread.currentThread().isInterrupted() ? new Json() : readEvent(reply.stream());
+      if (calls.transport().isOutdated(reply)) message = new Json();
       if (message.is("ok")) {
         position = message.text("position");
         return message;
