@@ -53,6 +53,11 @@ import Testing
         #expect(throws: TenonError.self) { try TupleKey(bytes: deep) }
     }
 
+    @Test func `deeply nested keys stay distinct`() {
+        let keys = [1, 2].map { (0..<12).reduce(TupleKey($0)) { key, _ in TupleKey(key) } }
+        #expect(keys[0] < keys[1])
+    }
+
     @Test func `a prefix has no key with a longer text`() throws {
         let range = ScanRange(prefix: TupleKey("a"))
         let keys = KeyInterval(lower: range.from, upper: range.to)

@@ -61,10 +61,18 @@ import Testing
         }
     }
 
-    @Test func `a failing job is kept with its reason, and can be tried again`() async throws {
+    @Test func `a failing job is kept with its reason, and is tried again under its ID`()
+        async throws
+    {
         try await withKeys { keys in
             try await fill(keys, with: 7..<8)
-            let failing = Task { try await keys.consume(queue) { _ in throw Broken() } }
+            let ids = Locked<Set<String>>([])
+            let failing = Task {
+                try await keys.consume(queue) { job in
+                    ids.withLock { _ = $0.insert(job.id) }
+                    throw Broken()
+                }
+            }
             _ = try await keys.watch(queue.failed, after: WatchPosition(after: .zero)).first { _ in
                 true
             }
@@ -74,7 +82,9 @@ import Testing
             #expect(failed.map(\.json) == ["7"] && failed.map(\.reason) == ["Broken()"])
             for _ in 0..<2 { try await keys.retry(failed[0], in: queue) }
             #expect(try await keys.page(ScanRange(), limit: 9).items.count == 1)
-            #expect(await reports(1, of: keys) { $1([$0.message, $0.attempt]) } == [[7, 1]])
+            let jobs: [TenonQueue<Int>.Job] = await reports(1, of: keys) { $1($0) }
+            #expect(jobs.map { [$0.message, $0.attempt] } == [[7, 1]])
+            #expect(Set(jobs.map(\.id)) == ids.withLock { $0 })
         }
     }
 
@@ -97,6 +107,37 @@ import Testing
                 report(job)
             }
             #expect(jobs.map(\.attempt) == [2] && jobs.map(\.id) == abandoned.map(\.id))
+        }
+    }
+
+    @Test func `a running handler renews its lease`() async throws {
+        try await withKeys { keys in
+            try await fill(keys, with: 7..<8)
+            let renewals = TupleKey(queue.name, "renewed").prefixRange
+            let seen: [Int] = await reports(1, of: keys, lease: .milliseconds(90)) { job, report in
+                _ = try await keys.watch(renewals, after: WatchPosition(after: .zero))
+                    .first { _ in true }
+                report(job.attempt)
+            }
+            #expect(seen == [1])
+        }
+    }
+
+    @Test func `no worker takes a job whose lease is renewed`() async throws {
+        @Sendable func key(_ state: String, _ number: Int) -> TupleKey {
+            TupleKey(queue.name, state, 0, number, 1)
+        }
+        try await withKeys { keys in
+            // The first read of the consumer finds only renewed leases.
+            try await keys.transaction { tx in
+                for number in 0...70 { tx.put(key("leased", number), "\(number)") }
+                for number in 0..<70 { tx.put(key("renewed", number), "") }
+            }
+            let seen: [Int] = await reports(2, of: keys) { job, report in
+                try await keys.delete(key("renewed", 5))
+                report(job.message)
+            }
+            #expect(seen == [70, 5])
         }
     }
 

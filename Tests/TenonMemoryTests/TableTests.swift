@@ -82,12 +82,13 @@ import Testing
             }
             #expect(await failure { _ = try await ids(of: "0", in: keys) }?.kind == .invalid)
             async let build: Void = keys.buildIndexes(of: indexed)
+            let prepared = plain.index("owner", \.owner).index("number", \.number)
             var random = SeededGenerator(seed: 1)
             for _ in 0..<40 {
                 let id = Int(random.below(330))
                 try await put(
-                    Card(id: id, owner: "\(id % 2)", number: "n\(id)"), into: indexed, keys)
-                try await keys.transaction { try await $0.delete(id / 2, from: indexed) }
+                    Card(id: id, owner: "\(id % 2)", number: "n\(id)"), into: prepared, keys)
+                try await keys.transaction { try await $0.delete(id / 2, from: prepared) }
             }
             try await build
             let cards = try await keys.page(indexed.records, limit: 999).values(as: Card.self)
@@ -118,6 +119,97 @@ import Testing
             }
             #expect(try await entryCount(in: keys) == 40)
             #expect(found == [21 - changed])
+        }
+    }
+
+    @Test func `a unique rule without its index refuses only new values`() async throws {
+        try await withKeys { keys in
+            try await put(Card(id: 1, owner: "a", number: "7"), into: plain, keys)
+            let twin = Card(id: 2, owner: "a", number: "7")
+            #expect(await failure { try await put(twin, into: indexed, keys) }?.kind == .invalid)
+            try await put(Card(id: 1, owner: "b", number: "7"), into: indexed, keys)
+            try await put(Card(id: 3, owner: "b"), into: indexed, keys)
+            try await keys.buildIndexes(of: plain.index("number", \.number))
+            #expect(await failure { try await put(twin, into: indexed, keys) }?.kind == .invalid)
+        }
+    }
+
+    @Test func `records from before the first write are not missed`() async throws {
+        try await withKeys { keys in
+            try await keys.put(plain.key(of: 1), json: Card(id: 1, owner: "a", number: "7"))
+            let twin = Card(id: 2, owner: "a", number: "7")
+            #expect(await failure { _ = try await ids(of: "a", in: keys) }?.kind == .invalid)
+            #expect(await failure { try await put(twin, into: indexed, keys) }?.kind == .invalid)
+            try await put(Card(id: 3, owner: "a"), into: indexed, keys)
+            #expect(await failure { _ = try await ids(of: "a", in: keys) }?.kind == .invalid)
+            try await keys.buildIndexes(of: indexed)
+            #expect(try await ids(of: "a", in: keys) == [1, 3])
+            #expect(await failure { try await put(twin, into: indexed, keys) }?.kind == .notUnique)
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func `a build enters imported records`(isInUse: Bool) async throws {
+        try await withKeys { keys in
+            if isInUse { try await put(Card(id: 1, owner: "b"), into: indexed, keys) }
+            for id in 1...3 {
+                try await keys.put(
+                    plain.key(of: id), json: Card(id: id, owner: "a", number: "\(id)"))
+            }
+            try await keys.buildIndexes(of: indexed)
+            #expect(try await ids(of: "a", in: keys) == [1, 2, 3])
+            try await keys.put(plain.key(of: 4), json: Card(id: 4, owner: "a", number: "1"))
+            #expect(await failure { try await keys.buildIndexes(of: indexed) }?.kind == .notUnique)
+            try await keys.put(plain.key(of: 4), json: Card(id: 5, owner: "a"))
+            let misplaced = await failure { try await keys.buildIndexes(of: indexed) }
+            #expect(misplaced?.kind == .malformedValue)
+            #expect(misplaced?.failedKey == plain.key(of: 4).tenonBytes)
+        }
+    }
+
+    @Test func `an outdated entry finds nothing, and blocks nothing`() async throws {
+        try await withKeys { keys in
+            for id in 1...5 {
+                try await put(Card(id: id, owner: "a", number: "\(id)"), into: indexed, keys)
+            }
+            try await keys.put(plain.key(of: 1), json: Card(id: 1, owner: "b"))
+            try await keys.delete(plain.key(of: 2))
+            let found = try await keys.transaction { tx in
+                try await tx.find(in: indexed, where: \.owner, is: "a", limit: 2)
+                    + tx.find(in: indexed, where: \.number, is: "1")
+            }
+            #expect(found.map(\.id) == [3, 4])
+            for id in 1...2 {
+                try await put(Card(id: 10 + id, owner: "c", number: "\(id)"), into: indexed, keys)
+            }
+        }
+    }
+
+    @Test func `a first write runs again if another one overtakes it`() async throws {
+        try await withKeys { keys in
+            var runs = 0
+            try await keys.transaction { tx in
+                runs += 1
+                _ = try await tx.get(TupleKey("card", 2))
+                if runs == 1 { try await put(Card(id: 1, owner: "a"), into: indexed, keys) }
+                try await tx.insert(Card(id: 2, owner: "a", number: "7"), into: indexed)
+            }
+            #expect(try await ids(of: "a", in: keys) == [1, 2])
+        }
+    }
+
+    @Test func `an indexed value must be stored`() async throws {
+        struct Note: Codable {
+            enum CodingKeys: CodingKey { case id }
+            var id: Int
+            var tag = ""
+        }
+        let notes = TenonTable("note", id: \Note.id).index("tag", \.tag)
+        try await withKeys { keys in
+            let error = await failure {
+                try await keys.transaction { try await $0.put(Note(id: 1, tag: "a"), into: notes) }
+            }
+            #expect(error?.kind == .invalid)
         }
     }
 }

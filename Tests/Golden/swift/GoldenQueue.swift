@@ -39,7 +39,7 @@ struct GoldenQueue {
         let jobs = await take(5, lease: .seconds(600), working: .zero)
         try require(jobs.filter { $0.attempt == 2 }.map(\.message), ["leased"])
         try require(
-            jobs.filter { $0.attempt == 1 }.map(\.message), ["first", "second", "failed", "new"])
+            jobs.filter { $0.attempt == 1 }.map(\.message), ["failed", "first", "second", "new"])
     }
 
     private func enqueue(_ message: String) async throws {

@@ -13,6 +13,8 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
     private static var leaseCheckInterval: TimeSpan { .seconds(1) }
     private static var outagePause: TimeSpan { .milliseconds(200) }
     private static var retryPauseMax: TimeSpan { .seconds(3_600) }
+    /// The time after which a handler counts as hung, so that its lease is no longer renewed.
+    private static var renewingMax: TimeSpan { .seconds(3_600) }
     /// The smallest number of messages in a read.
     private static var batchMin: Int { 64 }
     private static var passingKinds: [TenonError.Kind] {
@@ -104,12 +106,25 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
         if let first = waiting.first { source.rest.from = first.key }
         var due: [Item] = []
         if ClientLoop.now >= source.nextLeaseCheck {
-            var range = queue.leased
-            range.to = queue.keys.leased.appending(now.wallTime.milliseconds).tenonBytes
-            due = try await keyspace.page(range, limit: source.limit).items
+            due = try await dueItems(limit: source.limit)
             if due.isEmpty { source.nextLeaseCheck = ClientLoop.now + Self.leaseCheckInterval }
         }
         return (due + waiting).filter { !running.contains($0.key) }
+    }
+
+    /// Returns the first leased messages whose time has passed without a renewal.
+    private func dueItems(limit: Int) async throws -> [Item] {
+        var range = queue.leased
+        range.to = queue.keys.leased.appending(now.wallTime.milliseconds).tenonBytes
+        var cursor: PageCursor?
+        repeat {
+            let page = try await keyspace.page(range, limit: limit, after: cursor)
+            let renewals = try await keyspace.getMany(page.items.map(\.key).map(queue.keys.renewal))
+            let due = zip(page.items, renewals).filter { $1 == nil }.map(\.0)
+            guard due.isEmpty else { return due }
+            cursor = page.next
+        } while cursor != nil
+        return []
     }
 
     /// Runs `body`, and pauses if the cluster fails it for a passing reason.
@@ -130,8 +145,12 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
     private func work(on item: Item) async throws -> Bool {
         let (stamp, attempts) = try queue.keys.state(in: item.key)
         func move(_ key: Bytes, to next: Bytes) async throws -> Bool {
-            try await keyspace.transaction(
-                if: [.key(key, .present)], then: [.delete(key), .put(next, item.value.bytes)]
+            var conditions: [KeyCondition] = [.key(key, .present)]
+            if key == item.key, attempts > 0 {
+                conditions.append(.key(queue.keys.renewal(of: key), .absent))
+            }
+            return try await keyspace.transaction(
+                if: conditions, then: [.delete(key), .put(next, item.value.bytes)]
             ).succeeded
         }
         func key(dueIn span: TimeSpan) -> Bytes {
@@ -153,7 +172,7 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
         do {
             let message = try item.value.decoded(as: Message.self)
             let id = TupleKey(stamp).tenonBytes.urlText
-            try await handler(Job(message: message, id: id, attempt: attempts + 1, key: held))
+            try await handle(Job(message: message, id: id, attempt: attempts + 1, key: held))
         } catch {
             guard !Task.isCancelled else { throw TenonError.cancellation }
             let pause =
@@ -168,5 +187,29 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
         // A finished job should not run again, even if this task is cancelled now.
         _ = try await Task { try await keyspace.delete(held) }.value
         return true
+    }
+
+    /// Runs the handler, and meanwhile renews the job's lease.
+    private func handle(_ job: Job) async throws {
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask { [key = job.key] in try await renewLease(of: key) }
+            defer { group.cancelAll() }
+            try await handler(job)
+        }
+    }
+
+    /// Renews a lease three times in its length, as long as the message has this key.
+    private func renewLease(of held: Bytes) async throws {
+        let end = ClientLoop.now + Self.renewingMax
+        let renewal = TransactionStep.put(
+            queue.keys.renewal(of: held), "", expiresIn: .nanoseconds(lease.nanoseconds))
+        var isHeld = true
+        while isHeld, ClientLoop.now < end {
+            try await Keyspace.pause(lease / 3)
+            try await enduringOutages {
+                isHeld = try await keyspace.transaction(if: [.key(held, .present)], then: [renewal])
+                    .succeeded
+            }
+        }
     }
 }

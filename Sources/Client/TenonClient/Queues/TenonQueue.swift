@@ -8,7 +8,7 @@ public import TenonCore
 /// try await bank.consume(outbox) { job in print(job.message) }
 /// ```
 public struct TenonQueue<Message: Codable & Sendable>: Sendable {
-    /// A message that a worker holds until the end of its lease.
+    /// A message that a worker holds.
     public struct Job: Sendable {
         /// The message.
         public let message: Message
@@ -28,6 +28,7 @@ public struct TenonQueue<Message: Codable & Sendable>: Sendable {
         public let json: Bytes
         /// The beginning of the last error's description.
         public let reason: String
+        let stamp: TupleKey.Part
     }
 
     /// The first part of all keys of the queue.
@@ -57,6 +58,10 @@ public struct TenonQueue<Message: Codable & Sendable>: Sendable {
 ///     name · "waiting" · stamp
 ///     name · "leased" · due time in ms · stamp · attempts so far
 ///     name · "failed" · stamp · reason
+///
+/// A worker renews a lease under a further key that expires, so the key of its job never changes:
+///
+///     name · "renewed" · due time in ms · stamp · attempts so far
 struct QueueKeys {
     /// The longest reason, in Unicode scalars.
     private static let reasonMax = 200
@@ -71,10 +76,24 @@ struct QueueKeys {
     func state(in key: Bytes) throws -> (stamp: TupleKey.Part, attempts: Int) {
         let parts = try TupleKey(bytes: key).parts
         if parts.count == 3 { return (parts[2], 0) }
-        guard parts.count == 5, case .integer(let attempts) = parts[4] else {
-            throw TenonError(.malformedValue, .notApplied, "queue \"\(name)\" has a foreign key")
-        }
+        guard parts.count == 5, case .integer(let attempts) = parts[4] else { throw foreignKey }
         return (parts[3], Int(Int32(clamping: attempts)))
+    }
+
+    /// Returns the stamp and the reason in the key of a failed message.
+    func failure(in key: Bytes) throws -> (stamp: TupleKey.Part, reason: String) {
+        let parts = try TupleKey(bytes: key).parts
+        guard parts.count == 4, case .text(let reason) = parts[3] else { throw foreignKey }
+        return (parts[2], reason)
+    }
+
+    private var foreignKey: TenonError {
+        TenonError(.malformedValue, .notApplied, "queue \"\(name)\" has a foreign key")
+    }
+
+    /// Returns the key that extends the lease of a leased message.
+    func renewal(of key: Bytes) -> Bytes {
+        Bytes(TupleKey(name, "renewed").tenonBytes.array + key.array[leased.tenonBytes.count...])
     }
 
     func failed(_ stamp: TupleKey.Part, because reason: String) -> Bytes {
@@ -108,14 +127,15 @@ extension Keyspace {
     /// Passes the messages of a queue to `handler`, until the task is cancelled.
     ///
     /// Each message is delivered at least once. If the handler returns, the message is deleted. If
-    /// it throws, or takes longer than the lease, the message gets a further attempt. The call
+    /// it throws, or its process dies, the message gets a further attempt. The call
     /// continues through outages, and any number of processes can consume the same queue.
     ///
     /// - Parameters:
     ///   - queue: The queue.
     ///   - workers: The number of handlers that run at the same time. A queue with a single worker
     ///     delivers the first attempts in the order of their commits.
-    ///   - lease: The time after which another worker may take a job.
+    ///   - lease: The time after which another worker may take the job of a silent worker. While
+    ///     a handler runs, its lease is renewed, for at most an hour.
     ///   - handler: The work for one message.
     /// - Throws: ``TenonError/Kind/cancelled`` at the end, or an error that a repetition cannot cure.
     public func consume<Message>(
@@ -137,21 +157,22 @@ extension Keyspace {
         -> [TenonQueue<Message>.FailedJob]
     {
         try await page(queue.failed, limit: limit).items.map { item in
-            let reason: String =
-                if case .text(let text) = try TupleKey(bytes: item.key).parts.last { text } else {
-                    ""
-                }
-            return .init(key: item.key, json: item.value.bytes, reason: reason)
+            let (stamp, reason) = try queue.keys.failure(in: item.key)
+            return .init(key: item.key, json: item.value.bytes, reason: reason, stamp: stamp)
         }
     }
 
-    /// Puts a failed message at the end of its queue, where it gets a new ID. Does nothing if the
-    /// message is no longer among the failed ones.
+    /// Gives a failed message all its attempts again. It keeps its ID, because a failed attempt may
+    /// have reached its receiver. Does nothing if the message is no longer among the failed ones.
     public func retry<Message>(_ job: TenonQueue<Message>.FailedJob, in queue: TenonQueue<Message>)
         async throws
     {
-        try await transaction(
-            if: [.key(job.key, .present)],
-            then: [.delete(job.key), .append(to: queue.keys.waiting, job.json)])
+        let due = queue.keys.leased.appending(0, job.stamp, 0)
+        try await transaction { tx in
+            guard try await tx.get(job.key) != nil else { return }
+            tx.requireLastingValues()
+            tx.delete(job.key)
+            tx.put(due, job.json)
+        }
     }
 }

@@ -5,7 +5,7 @@ internal import TenonCore
 /// Each write of a record reads the schema in its transaction, and maintains exactly these indexes.
 /// So after the commit that adds an index, no writer can miss it.
 ///
-/// - Invariant: A table without a schema has no records.
+/// A table gets its schema with its first write or build. An import can store records before that.
 struct TableSchema: Codable {
     struct Index: Codable {
         let name: String
@@ -32,15 +32,35 @@ struct TableSchema: Codable {
     }
 
     /// Throws unless the program can maintain all indexes.
+    ///
+    /// The schema decides whether an index is unique. So a program can declare a plain index, and
+    /// keep writing while another one builds the index as unique.
     func check<ID, Record>(against table: TenonTable<ID, Record>) throws(TenonError) {
-        for index in indexes
-        where !table.indexes.contains(where: {
-            ($0.name, $0.isUnique) == (index.name, index.isUnique)
-        }) {
+        for index in indexes {
+            guard let declared = table.indexes.first(where: { $0.name == index.name }) else {
+                throw table.error(
+                    .invalid,
+                    "this program lacks the index \"\(index.name)\": declare it, or remove it with "
+                        + "dropIndex")
+            }
+            guard index.isUnique || !declared.isUnique else {
+                throw table.error(
+                    .invalid,
+                    "the index \"\(index.name)\" is not unique: give the unique index another name")
+            }
+        }
+    }
+
+    /// Throws if a record gets a new value under a unique rule that no index enforces.
+    func checkUniqueRules<ID, Record>(
+        of table: TenonTable<ID, Record>, from old: Record?, to new: Record
+    ) throws(TenonError) {
+        for rule in table.indexes
+        where rule.isUnique && !indexes.contains(where: { $0.name == rule.name }) {
+            let value = rule.value(new)
+            guard value != .null, TupleKey(value) != TupleKey(old.map(rule.value)) else { continue }
             throw table.error(
-                .invalid,
-                "this program lacks the \(index.isUnique ? "unique " : "")index \"\(index.name)\": "
-                    + "declare it, or remove it with dropIndex")
+                .invalid, "the unique index \"\(rule.name)\" is not built: call buildIndexes")
         }
     }
 }

@@ -62,22 +62,22 @@ public struct TenonTable<ID: KeyPart, Record: Codable & Sendable>: BytesConverti
     public var records: ScanRange { TupleKey(name, Section.records).prefixRange }
 
     /// Returns the key of a record.
-    public func key(of id: ID) -> TupleKey { key(ofPart: id.keyPart) }
+    public func key(of id: ID) -> TupleKey { TupleKey(name, Section.records, id) }
 
     // MARK: Layout
 
-    private enum Section: Int, KeyPart { case records, entries, schema, progress }
+    private enum Section: Int, KeyPart { case records, entries, schema }
 
-    func key(ofPart id: TupleKey.Part) -> TupleKey { TupleKey(name, Section.records, id) }
+    /// Returns the key of the record whose entries have this value.
+    func key(referencedBy reference: Bytes) -> Bytes {
+        Bytes(TupleKey(name, Section.records).tenonBytes.array + reference.array)
+    }
 
     /// The key of the ``TableSchema``.
     var schemaKey: Bytes { TupleKey(name, Section.schema).tenonBytes }
 
     /// The prefix of an index's entries.
     func entries(of number: Int) -> TupleKey { TupleKey(name, Section.entries, number) }
-
-    /// The key of the cursor at which the build of an index continues.
-    func progressKey(of number: Int) -> TupleKey { TupleKey(name, Section.progress, number) }
 
     /// Returns the key of a record's entry in an index; nil if the record has none.
     func entry(of record: Record, in index: TableSchema.Index) -> Bytes? {

@@ -70,7 +70,7 @@ struct ClosureRuns {
     /// Whether reads that contradict each other can be the cause of an error of the closure.
     private static func mayFollowFromReads(_ error: any Error) -> Bool {
         guard let error = error as? TenonError else { return !(error is CancellationError) }
-        return [.malformedValue, .notUnique, .keyReused].contains(error.kind)
+        return [.invalid, .malformedValue, .notUnique, .keyReused].contains(error.kind)
     }
 
     /// Commits the writes, on the condition that all read values are unchanged.

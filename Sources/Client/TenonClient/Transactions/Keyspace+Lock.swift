@@ -62,12 +62,22 @@ extension Keyspace {
             key.tenonBytes, as: Bytes(ClientID(using: &random).description), lease: lease,
             until: end)
         leaseBegan(takenAt)
+        let renewedAt = Locked(takenAt)
         do {
             let result = try await withThrowingTaskGroup(of: Result.self) { group in
                 group.addTask { try await body(lock) }
-                group.addTask { throw await renew(lock, lease: lease, since: takenAt, leaseBegan) }
+                group.addTask {
+                    throw await renew(lock, lease: lease, since: takenAt) { begin in
+                        renewedAt.withLock { $0 = begin }
+                        leaseBegan(begin)
+                    }
+                }
                 defer { group.cancelAll() }
                 guard let result = try await group.next() else { throw CancellationError() }
+                // After a stall, the work can end before the renewal notices the loss.
+                guard ClientLoop.now < renewedAt.withLock({ $0 }) + lease else {
+                    throw TenonError(.lockLost, .unknown, "the lease has ended during the work")
+                }
                 return result
             }
             await release(lock)

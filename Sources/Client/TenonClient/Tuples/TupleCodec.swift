@@ -64,11 +64,11 @@ struct TupleCodec {
 
     // MARK: Decoding
 
-    /// The deepest nesting that is decoded. Each level encodes its content again.
+    /// The deepest nesting of a key from outside. Each level encodes its content again.
     private static let depthMax = 8
 
     /// Returns nil if the bytes are not the encoding of any parts.
-    static func decode(_ bytes: Bytes) -> [TupleKey.Part]? {
+    static func decode(_ bytes: Bytes, depthMax: Int = depthMax) -> [TupleKey.Part]? {
         var codec = TupleCodec(bytes: bytes)
         var (parts, outer) = ([TupleKey.Part](), [[TupleKey.Part]]())
         while let code = codec.take(1)?[0] {

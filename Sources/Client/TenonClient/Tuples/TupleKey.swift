@@ -49,7 +49,7 @@ public struct TupleKey: Hashable, Comparable, Sendable, BytesConvertible {
     init(encoded: Bytes) { tenonBytes = encoded }
 
     /// The parts.
-    public var parts: [Part] { TupleCodec.decode(tenonBytes) ?? [] }
+    public var parts: [Part] { TupleCodec.decode(tenonBytes, depthMax: .max) ?? [] }
 
     /// Returns this key with further parts.
     public func appending(_ parts: any KeyPart...) -> TupleKey {

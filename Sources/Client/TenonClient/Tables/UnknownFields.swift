@@ -1,0 +1,104 @@
+internal import TenonCore
+internal import TenonText
+
+/// Keeps the parts of a stored record that the type of a program lacks, when the program replaces
+/// the record. So an older program cannot remove a field that a newer one has added.
+///
+/// It merges three forms of the record: the *stored* JSON, the *known* JSON that the program's type
+/// makes of it, and the *new* JSON. Only the differences between the known and the new form are
+/// changes. The parser bounds the depth of all recursions.
+enum UnknownFields {
+    /// Returns the value to store; nil if unknown fields would be lost, or would change its meaning.
+    ///
+    /// - Parameter old: the stored record; nil if the program cannot decode it.
+    static func adding<Record: Codable>(of stored: Bytes, readAs old: Record?, to new: Bytes) throws
+        -> Bytes?
+    {
+        let known = try old.map { try Bytes(portableJSON: $0) }
+        guard known != stored else { return new }
+        guard let storedJSON = parse(stored), let newJSON = parse(new) else { return nil }
+        guard let known = known.flatMap(parse) else {
+            return storedJSON.hasFields(missingIn: newJSON) ? nil : new
+        }
+        guard let merged = merge(storedJSON, known, newJSON)?.bytes else { return nil }
+        guard merged != newJSON.bytes else { return new }
+        // A decoder can read a field that its encoder never writes, such as a former name.
+        func meaning(of value: Bytes) -> JSON? {
+            (try? Bytes(portableJSON: value.decoded(as: Record.self))).flatMap(parse)?.unordered
+        }
+        return meaning(of: Bytes(merged)) == meaning(of: new) ? Bytes(merged) : nil
+    }
+
+    private static func parse(_ bytes: Bytes) -> JSON? { try? JSONParser.parse(bytes.array[...]) }
+
+    private static func merge(_ stored: JSON, _ known: JSON, _ new: JSON) -> JSON? {
+        switch (stored, known, new) {
+        case (.object(let stored), .object(let known), .object(let new)):
+            return merge(stored, known, new).map(JSON.object)
+        case (.array(let storedItems), .array(let knownItems), .array(let newItems)):
+            // Items have no identity, so only an unchanged beginning can keep its unknown fields.
+            if newItems.starts(with: knownItems, by: { $0.bytes == $1.bytes }) {
+                return .array(storedItems + newItems.dropFirst(knownItems.count))
+            }
+            return stored.hasFields(missingIn: known) ? nil : new
+        default: return new
+        }
+    }
+
+    private static func merge(_ stored: [JSON.Member], _ known: [JSON.Member], _ new: [JSON.Member])
+        -> [JSON.Member]?
+    {
+        let (storedValues, knownValues) = (values(of: stored), values(of: known))
+        var merged: [JSON.Member] = []
+        for member in new {
+            guard let before = storedValues[member.name], let seen = knownValues[member.name] else {
+                merged.append(member)
+                continue
+            }
+            // An unchanged value also keeps the digits and the cases that the type cannot hold.
+            let isUnchanged = seen.bytes == member.value.bytes
+            guard let value = isUnchanged ? before : merge(before, seen, member.value) else {
+                return nil
+            }
+            merged.append(JSON.Member(member.name, value))
+        }
+        let names = Set((known + new).map(\.name))
+        return merged + stored.filter { !names.contains($0.name) }
+    }
+
+    private static func values(of members: [JSON.Member]) -> [String: JSON] {
+        Dictionary(members.map { ($0.name, $0.value) }) { first, _ in first }
+    }
+}
+
+extension JSON {
+    /// Whether `other` has fewer values at some path. The order of items does not count.
+    fileprivate func hasFields(missingIn other: JSON) -> Bool {
+        var surplus: [[String]: Int] = [:]
+        count(1, at: [], in: &surplus)
+        other.count(-1, at: [], in: &surplus)
+        return surplus.values.contains { $0 > 0 }
+    }
+
+    private func count(_ weight: Int, at path: [String], in counts: inout [[String]: Int]) {
+        guard self != .null else { return }
+        counts[path, default: 0] += weight
+        switch self {
+        case .array(let items):
+            for item in items { item.count(weight, at: path + [""], in: &counts) }
+        case .object(let members):
+            for each in members { each.value.count(weight, at: path + [each.name], in: &counts) }
+        default: break
+        }
+    }
+
+    /// The value with sorted items, because each encoding of a `Set` has another order.
+    fileprivate var unordered: JSON {
+        switch self {
+        case .array(let items):
+            .array(items.map(\.unordered).map { ($0.text, $0) }.sorted { $0.0 < $1.0 }.map(\.1))
+        case .object(let members): .object(members.map { Member($0.name, $0.value.unordered) })
+        default: self
+        }
+    }
+}
