@@ -6,7 +6,7 @@
 struct MemoryShares {
     let cacheBytes: Int
     let writeBytes: Int
-    /// The bytes by which the node exceeds its budget all the same.
+    /// The bytes by which the replica memory exceeds the budget all the same.
     let excessBytes: Int
 
     /// The number of steps in which a size shrinks.
@@ -22,4 +22,7 @@ struct MemoryShares {
         writeBytes = write - count * writeStep
         excessBytes = max(0, needed - count * step)
     }
+
+    /// Returns the excess of a node whose memtables and log entries take `bytes`.
+    func excessBytes(withWrites bytes: Int) -> Int { excessBytes + max(0, bytes - writeBytes) }
 }

@@ -67,7 +67,8 @@ final class StatusReporter: NodeComponent {
         status.counters.diskReserveBytes = UInt64(space.reserve.bytes)
         status.counters.diskShort = space.reserve.isShort ? 1 : 0
         status.counters.replicaMemoryBytes = UInt64(census.replicaMemoryBytes)
-        status.counters.memoryExcessBytes = UInt64(owner.monitor.memoryShares.excessBytes)
+        status.counters.memoryExcessBytes = UInt64(
+            owner.monitor.memoryShares.excessBytes(withWrites: space.writeMemoryBytes))
         status.unreadyReasons = owner.monitor.unreadyReasons(now: now)
         status.httpOrigin = configuration.httpOrigin
         status.counters.damagedEntries = owner.replicas.inventory.lostEntryCount

@@ -14,7 +14,9 @@ final class MessageRouter: NodeComponent {
         var (isCopy, isAppend) = (false, false)
         switch message.body {
         case .appendAccepted where !tablet.isResting: isCopy = true
-        case .append: isAppend = true
+        case .append(let append):
+            isAppend = true
+            space.note(append, for: tablet)
         default: tablets.prepare(tablet)
         }
         let removal = tablet.step(message, from: node, in: loop, now: now) {

@@ -5,7 +5,9 @@ extension Raft {
     /// Handles entries from the leader. A rejection leaves at once. An acknowledgement waits until
     /// the entries are durable (see ``answerAppends()``).
     mutating func receive(_ append: RaftMessage.Append, from sender: ReplicaID) {
-        guard let configurations = configurations(of: append) else { return }
+        guard !dropsEntries || append.entries.isEmpty,
+            let configurations = configurations(of: append)
+        else { return }
         let end = append.previous.index.advanced(by: append.entries.count)
         // Committed entries are equal in both logs, so only the other entries are compared.
         // Committed entries can also lie before the base, where this log has no terms to compare.
@@ -32,8 +34,12 @@ extension Raft {
             replica: sender, wallTime: heartbeat.wallTime, sampledAt: clock, roundTrip: nil)
         if let closed = heartbeat.closed { receive(closed) }
         heldInTwoSites = max(heldInTwoSites, heartbeat.heldInTwoSites)
+        // While the replica drops entries, it reports no loss, so its leader waits as for a slow
+        // disk. The first answer afterwards makes the leader send the entries again.
+        let sent =
+            dropsEntries ? min(heartbeat.sentThrough, following.matched) : heartbeat.sentThrough
         let answer = RaftMessage.HeartbeatAnswer(
-            round: heartbeat.round, sentAt: heartbeat.sentAt, sentThrough: heartbeat.sentThrough,
+            round: heartbeat.round, sentAt: heartbeat.sentAt, sentThrough: sent,
             wallTime: wallTime, received: following.matched, durable: durablyMatched,
             applied: applied, isLogFull: isLogFull, hasLogBacklog: reportsLogBacklog,
             isDiskSlow: isDiskSlow, isPromised: heartbeat.wantsPromise && isKnownAtStart,

@@ -322,7 +322,7 @@ extension Raft {
 
     /// Payload bytes of the entries after the commit index.
     /// - Complexity: O(number of these entries).
-    var uncommittedBytes: Int { payloadBytes(after: commit) }
+    package var uncommittedBytes: Int { payloadBytes(after: commit) }
 
     /// Payload bytes of the entries that the state machine has not applied yet.
     /// - Complexity: O(number of these entries).

@@ -49,6 +49,9 @@ package struct Raft: ~Copyable, Sendable {
     /// Whether this replica tells its leader that slow flushes are the only cause of ``isLogFull``.
     /// The node sets this value.
     package var reportsLogBacklog = false
+    /// Whether this replica drops all appends with entries, because its node lacks memory (Rule
+    /// Q7). The node sets this value.
+    package var dropsEntries = false
     /// The priority of this replica in elections. The node sets this value. An election timeout
     /// that is already running does not change.
     package var priority = LeaderPriority.first

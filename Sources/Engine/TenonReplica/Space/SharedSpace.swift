@@ -1,7 +1,7 @@
 package import TenonCore
 import TenonLog
 package import TenonNodeBase
-import TenonRaft
+package import TenonRaft
 import TenonStore
 package import TenonWire
 
@@ -26,6 +26,7 @@ package final class SharedSpace {
     private var compactions: CompactionTurns
     /// Whether some tablet may hold its writes for lack of memory.
     private var holdsForMemory = false
+    private var paused = PausedFollowers()
     /// The number of equal parts into which the budgets are divided.
     private var parts = 0
 
@@ -103,6 +104,7 @@ package final class SharedSpace {
         wantFlushesForLogSpace(now: now)
         wantFlushesForMemory(now: now)
         endHoldsForMemory()
+        paused.review(tablets, allowance.memory)
         runDiskUpkeep(now: now)
     }
 
@@ -196,6 +198,11 @@ package final class SharedSpace {
         let wasFull = exchange(&tablet.logShare.isMemoryFull, with: isFull)
         if isFull { holdsForMemory = true }
         if wasFull, !isFull, !tablet.pending.held.isEmpty { tablets.touch(tablet) }
+    }
+
+    /// Pauses a follower before it gets `append`, if the node lacks the memory (Rule Q7).
+    package func note(_ append: RaftMessage.Append, for tablet: Tablet) {
+        paused.note(append, for: tablet, allowance.memory, tabletCount: tablets.count)
     }
 
     /// Lets tablets write again, for which the flushes of other tablets have freed memory.

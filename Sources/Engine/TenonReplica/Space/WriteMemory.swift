@@ -7,7 +7,8 @@
 ///       nothing happens       large tablets flush           their writes wait
 ///
 /// A tablet is *large* above half of an equal share. All other tablets together use at most half of
-/// the bound, so they never need to flush or to wait.
+/// the bound, so they never need to flush or to wait. Above the bound, followers pause, too
+/// (``PausedFollowers``).
 struct WriteMemory {
     /// The bound, which ``MemoryShares`` can lower.
     var bytesMax: Int

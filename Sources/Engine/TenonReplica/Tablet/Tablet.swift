@@ -212,6 +212,8 @@ struct LogShare {
     var memoryBytes = 0
     /// Whether the node's ``WriteMemory`` is full, and this tablet has a large part of it.
     var isMemoryFull = false
+    /// Bytes of the entries that this follower has dropped in its pause (``PausedFollowers``).
+    var droppedBytes = 0
     /// The time of the next write that may pass while the node exceeds its memory budget.
     var nextWriteOverBudget = Instant.zero
 }

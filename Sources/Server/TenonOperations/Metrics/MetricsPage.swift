@@ -175,7 +175,7 @@ struct MetricsPage {
             "replica_memory_bytes", "Memory of table indexes, sessions and recent changes.",
             counters.replicaMemoryBytes)
         page.gauge(
-            "memory_excess_bytes", "The part of this memory that does not fit into --memory-bytes.",
+            "memory_excess_bytes", "Memory of replicas and writes that does not fit the budget.",
             counters.memoryExcessBytes)
         page.gauge(
             "disk_reserve_bytes", "Free space below which the node takes only reads and deletes.",
