@@ -6,6 +6,18 @@ import Testing
     .enabled(if: Binary.isThere)
 )
 struct PipeTests {
+    @Test func `a line above the limit is answered and skipped`() async throws {
+        try await TestCluster.with { cluster in
+            let put = #"{"id":1,"op":"put","key":"a","value":"1"}"#
+            let long = String(repeating: "x", count: 65 << 20)
+            let result = try await cluster.pipe("\(long)\(put)\n\(put)\n")
+            let answers = result.output.split(separator: "\n")
+            #expect(result.exitCode == 0 && answers.count == 2, "\(result.errors)")
+            #expect(answers.contains { $0.contains(#""error":"tooLarge""#) })
+            #expect(answers.contains { $0.hasPrefix(#"{"id":1,"ok":true"#) })
+        }
+    }
+
     @Test("Requests are answered by id, a malformed line is answered and skipped")
     func conversation() async throws {
         try await TestCluster.with { cluster in

@@ -23,7 +23,7 @@ struct JSONRequestTests {
 
     @Test func `a txn can adjust a number, but gives it no lifetime`() throws {
         let start = #"{"op":"txn","then":[{"op":"adjust","key":"k","amount":-1,"#
-        guard case .transaction(let parsed, _) = try request(start + #""min":0}]}"#).work
+        guard case .transaction(let parsed, _, _) = try request(start + #""min":0}]}"#).work
         else { throw InputError("another request") }
         #expect(parsed.then == [.add(Addition(key: "k", amount: -1, lowest: 0).shared)])
         #expect(problem(start + #""expiresInMs":5}]}"#) != nil)
@@ -31,7 +31,7 @@ struct JSONRequestTests {
 
     @Test func `a get can ask for the lifetime, and an add can keep or set it`() throws {
         let add = #"{"op":"add","key":"k","amount":1,"expiresInMs":5,"keepLifetime":true}"#
-        guard case .add(let addition) = try request(add).work,
+        guard case .add(let addition, _) = try request(add).work,
             case .getWithLifetime("k", .none) = try request(
                 #"{"op":"get","key":"k","lifetime":true}"#
             ).work
@@ -89,7 +89,8 @@ struct JSONRequestTests {
             case .deleteRange(from: "a", to: "b") = try request(
                 #"{"op":"deleteRange","from":"a","to64":"Yg=="}"#
             ).work,
-            case .deleteRange(from: "", to: nil) = try request(#"{"op":"deleteRange"}"#).work,
+            case .deleteRange(from: "", to: nil) = try request(#"{"op":"deleteRange","all":true}"#)
+                .work,
             case .deleteRange(from: "p/", to: "p0") = try request(
                 #"{"op":"deleteRange","prefix":"p/"}"#
             ).work,
@@ -140,11 +141,11 @@ struct JSONRequestTests {
         let text = """
             {"op":"txn","if":[{"key":"a","value":"1"},{"key":"b","absent":true},
             {"key":"c","version":"9"}],"then":[{"op":"put","key":"a","value":"2"},
-            {"op":"delete","key":"b"},{"op":"deleteRange","from":"c"},
+            {"op":"delete","key":"b"},{"op":"deleteRange","from":"c","all":true},
             {"op":"deleteRange","prefix":"p/"}],
             "else":[{"op":"get","key":"a"}]}
             """
-        guard case .transaction(let parsed, explains: false) = try request(text).work else {
+        guard case .transaction(let parsed, explains: false, _) = try request(text).work else {
             Issue.record("no transaction")
             return
         }

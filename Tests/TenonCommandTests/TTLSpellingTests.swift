@@ -20,6 +20,14 @@ import Testing
         #expect(try parsed("add a 1 \(option) 30s", as: Add.self).expiresIn == .seconds(30))
     }
 
+    @Test func `an addition restarts a TTL only on request`() throws {
+        func keeps(_ options: String) throws -> Bool {
+            try parsed("add a 1 \(options)", as: Add.self).addition().keepsLifetime
+        }
+        #expect(try keeps("--ttl 1m") && !keeps("--ttl 1m --restart-ttl"))
+        #expect(throws: (any Error).self) { try keeps("--restart-ttl") }
+    }
+
     @Test(arguments: ["--keep-ttl", "--keep-lifetime"])
     func `an addition keeps a TTL`(flag: String) throws {
         #expect(try parsed("add a 1 \(flag)", as: Add.self).keepLifetime)

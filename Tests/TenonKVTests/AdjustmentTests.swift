@@ -86,6 +86,8 @@ extension Operation {
     }
 
     @Test func `a pool delays an expiry, and takes no holder once the value is due`() throws {
+        // From logic version 7 on, a value that expires has no pool.
+        tablet.logic = .judging
         _ = try run(.putExpiring(key: "n", value: "7", lifetime: .seconds(1)))
         let vote = try tablet.prepare(1, .adjust(1))
         tablet.wallMilliseconds += 2_000

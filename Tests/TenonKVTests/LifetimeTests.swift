@@ -133,9 +133,9 @@ import Testing
 
     @Test(
         arguments: [
-            (false, nil, nil, nil), (true, nil, nil, 7), (false, 60, 60, 60), (true, 60, 60, 7),
+            (false, nil, nil, 7), (true, nil, nil, 7), (false, 60, 60, 60), (true, 60, 60, 7),
         ] as [(Bool, Int?, UInt64?, UInt64?)])
-    func `an addition drops, keeps or sets a lifetime`(
+    func `an addition keeps or sets a lifetime`(
         keeps: Bool, seconds: Int?, ifNew: UInt64?, ifExpiring: UInt64?
     ) throws {
         let step = add(keeps: keeps, seconds: seconds)
@@ -150,6 +150,46 @@ import Testing
         try run(step)
         #expect(try secondsLeft("a") == ifNew)
     }
+
+    private static let adjustment = Operation.add(Addition(key: "a", amount: 1).shared)
+
+    @Test func `below logic version 7 a plain addition drops the lifetime`() throws {
+        tablet.logic = .judging
+        try run(put("a", seconds: 10))
+        try run(add(keeps: false, seconds: nil))
+        #expect(try secondsLeft("a") == nil)
+        #expect(try lifetimeAfterAdjustment() == nil)
+    }
+
+    private func lifetimeAfterAdjustment() throws -> UInt64? {
+        try run(put("a", seconds: 10))
+        let vote = try tablet.prepare(1, Self.adjustment)
+        try reopen()
+        try tablet.commit(1, vote)
+        return try secondsLeft("a")
+    }
+
+    @Test func `an adjustment keeps a lifetime, and then shares no lock`() throws {
+        #expect(try lifetimeAfterAdjustment() == 10)
+        try run(Self.adjustment)
+        #expect(try secondsLeft("a") == 10 && tablet.value("a") == "3")
+        let vote = try tablet.prepare(2, Self.adjustment)
+        #expect(try tablet.prepare(3, Self.adjustment) == .notRun(.locked))
+        try tablet.commit(2, vote)
+        try tablet.apply(.put("a", "5"))
+        try tablet.prepare(4, Self.adjustment)
+        #expect(try tablet.prepare(5, Self.adjustment).decision?.succeeded == true)
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `a pool that drops a lifetime is found`() async {
+            await #expect(processExitsWith: .success) {
+                unsafe plantedFault = .poolDropsLifetime
+                let left = try LifetimeTests().lifetimeAfterAdjustment()
+                precondition(left == nil, "the planted fault has no effect")
+            }
+        }
+    #endif
 
     @Test func `a late commit keeps the due time, also after a restart`() throws {
         try run(put("a", seconds: 10))

@@ -23,6 +23,20 @@ import Testing
         #expect(events.map(\.number) == Array([version.rawValue, 1].prefix(verbs.count)))
     }
 
+    @Test(arguments: [AuditMode.off, .writes])
+    func `each deletion of a range is recorded once`(_ mode: AuditMode) throws {
+        let cluster = try SimulatedCluster.secured(nodes: 1)
+        try cluster.change(.setAudit(keyspace: "default", mode))
+        let deletion = Operation.deleteRange(from: "a", to: "b")
+        for write in [deletion, .transaction(Transaction(conditions: [], then: [deletion]))] {
+            #expect(cluster.write(write, tablet: TabletID(2)).isAnswered)
+        }
+        let events = cluster.recordEvents().filter { $0.keys == ["a"] }
+        #expect(events.map(\.verb) == ["delete range", "transaction"])
+        #expect(events.map(\.detail) == ["", "with delete range"])
+        #expect(events.allSatisfy { $0.principal == "admin" && $0.number > 0 })
+    }
+
     @Test func `a read of a lifetime counts its value`() throws {
         let cluster = try SimulatedCluster.secured(nodes: 1)
         #expect(cluster.put("a", "1") != nil)

@@ -358,6 +358,8 @@ package enum PlantedFault: Sendable {
     case dueValuePasses
     /// A replica that starts takes all older lifetimes as adopted (Rule S12).
     case restartEndsAdoption
+    /// Adjustments share the lock of a value that expires, and their sums do not (Rule S14).
+    case poolDropsLifetime
     /// A purge drops a tombstone, although an older table still has the deleted value (Rule S13).
     case purgeDropsNeededTombstone
     /// A purge drops a version that was replaced only above the history floor (Rule S13).

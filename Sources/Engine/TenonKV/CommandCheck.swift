@@ -13,6 +13,8 @@ package struct CheckedCommand: Hashable, Sendable {
     package var logicVersion: LogicVersion?
     /// Whether an addition keeps the lifetime of its value.
     package var keepsLifetime = false
+    /// Whether the command or one of its steps deletes a range.
+    package var deletesRange = false
 
     /// Returns the checked command with the terms of its keyspace, and updates ``keysRead``.
     package mutating func impose(_ terms: LifeCycleTerms, on encoded: Bytes) throws(CommandRefusal)
@@ -96,6 +98,7 @@ extension StateMachine {
         guard command.count <= bound else { throw .tooLarge(bytes: command.count, bound: bound) }
         var checked = CheckedCommand(
             session: header.session, keysRead: KeyRead.all(of: operation))
+        checked.deletesRange = operation.steps?.deletesRange ?? (header.kind == .deleteRange)
         if case .step(.prepare(let prepare)) = operation {
             checked.participants = prepare.participants
         }
@@ -105,7 +108,7 @@ extension StateMachine {
                 if addition.mayExpire || addition.isShared { checked.logicVersion = .aging }
                 if addition.keepsLifetime { checked.keepsLifetime = true }
             }
-            if header.kind == .prepare, steps.deletesRange { checked.logicVersion = .combining }
+            if header.kind == .prepare, checked.deletesRange { checked.logicVersion = .combining }
             if steps.appends { checked.logicVersion = .judging }
         }
         return checked

@@ -182,9 +182,10 @@ package enum AnswerJSON {
 
     /// Parses the page token of an earlier answer.
     package static func token(_ text: String) throws(TenonError) -> ScanToken {
-        guard let bytes = Base64.decode(text) else {
+        guard let bytes = Base64.decode(text, bytesMax: ScanToken.bytesMax) else {
             throw TenonError(
-                .invalid, .notApplied, "the page token is not base64: pass `page` unchanged")
+                .invalid, .notApplied,
+                "the page token is too long, or not base64: pass `page` unchanged")
         }
         return try ScanToken(parsing: bytes)
     }

@@ -11,12 +11,16 @@ package struct IdempotencyKey: Sendable {
     /// future could raise the session floor of a tablet, which would then refuse other clients.
     private static let leadMax = TimeSpan.seconds(1)
 
+    /// The length of a UUID with hyphens and quotes, in bytes.
+    private static let textBytesMax = 38
+
     /// The 32 hexadecimal digits, in lower case.
     private let digits: String
     private let time: WallTime
 
     /// Reads a UUID, with or without quotes and hyphens. Returns nil for another text.
     package init?(_ text: String) {
+        guard text.utf8.count <= Self.textBytesMax else { return nil }
         let isQuoted = text.hasPrefix("\"") && text.hasSuffix("\"")
         let groups = (isQuoted ? text.dropFirst().dropLast() : text[...]).lowercased()
             .split(separator: "-", omittingEmptySubsequences: false)
@@ -105,11 +109,11 @@ extension JSONRequest.Work {
                 Transaction(
                     conditions: [KeyCondition(key: key, condition: condition)],
                     then: [.putExpiring(key: key, value: value, lifetime: lifetime)]))
-        case .add(let addition): .add(addition)
+        case .add(_, let spelt): spelt
         case .delete(let key, let condition): .delete(key: key, condition: condition)
         case .deleteRange(let from, let to): .deleteRange(from: from, to: to)
-        case .transaction(let transaction, _): .transaction(transaction)
-        case .get, .getWithLifetime, .getMany, .scan, .page, .snapshot: nil
+        case .transaction(_, _, let spelt): .transaction(spelt)
+        case .get, .getWithLifetime, .getMany, .scan, .page, .snapshot, .refused: nil
         }
     }
 }

@@ -6,9 +6,6 @@ package import TenonText
 /// never becomes a default.
 extension JSON {
     static let stalenessFields = ["staleWithinMs", "stale"]
-    static let additionFields = [
-        "key", "amount", "min", "max", "expiresInMs", "keepLifetime",
-    ]
     static let rangeFields = ["prefix", "from", "to"]
     static let conditionFields = ["absent", "version", "value"]
     /// The fields with bytes. Each of them has a second form in base64, with the suffix `64`.
@@ -63,19 +60,6 @@ extension JSON {
     func lifetime() throws(InputError) -> TimeSpan? {
         try count("expiresInMs", 1...Limits.lifetimeMax.wholeMilliseconds).map(
             TimeSpan.milliseconds)
-    }
-
-    func addition() throws(InputError) -> Addition {
-        guard let amount = try count("amount", .min ... .max) else {
-            throw InputError("\"amount\" is missing")
-        }
-        let lowest = try count("min", .min ... .max) ?? .min
-        let highest = try count("max", .min ... .max) ?? .max
-        var addition = Addition(
-            key: try bytesNeeded("key"), amount: Int64(amount),
-            lowest: Int64(lowest), highest: Int64(highest))
-        (addition.lifetime, addition.keepsLifetime) = (try lifetime(), try flag("keepLifetime"))
-        return addition
     }
 
     /// Reads the accepted age of the data: `staleWithinMs` in milliseconds, or `stale` for any age.

@@ -13,7 +13,8 @@ extension JSONRequest {
             AnswerJSON.written(
                 try await keys.write(
                     key, value, lifetime: lifetime, if: condition, timeout: timeout))
-        case .add(let addition): AnswerJSON.added(try await keys.add(addition, timeout: timeout))
+        case .refused(let error): throw error
+        case .add(let addition, _): AnswerJSON.added(try await keys.add(addition, timeout: timeout))
         case .get(let key, let at, let staleness):
             AnswerJSON.got(
                 try await keys.read(key, at: at, staleness: staleness, timeout: timeout))
@@ -39,11 +40,11 @@ extension JSONRequest {
                 try await keys.page(range, limit: limit, after: cursor, at: at, timeout: timeout))
         case .snapshot(let ranges):
             AnswerJSON.snapshot(try await keys.snapshotVersion(of: ranges, timeout: timeout))
-        case .transaction(let transaction, explains: true):
+        case .transaction(let transaction, explains: true, _):
             AnswerJSON.explained(
                 try await keys.run(transaction, timeout: timeout), of: transaction,
                 valueBytesMax: keys.readBytesMax)
-        case .transaction(let transaction, explains: false):
+        case .transaction(let transaction, explains: false, _):
             AnswerJSON.transacted(
                 try await keys.run(transaction, timeout: timeout), valueBytesMax: keys.readBytesMax)
         }

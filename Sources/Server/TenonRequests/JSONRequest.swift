@@ -5,10 +5,12 @@ package import TenonText
 /// A valid request from a line of `tenon pipe`, or from the body of `POST /v1/op`.
 package struct JSONRequest: Sendable {
     /// The operation of a request, with the types of the client library.
+    ///
+    /// A `spelt` value has the fields as the request gives them, for the fingerprint of ``write``.
     package enum Work: Sendable {
         case put(Bytes, Bytes, Condition)
         case putExpiring(Bytes, Bytes, TimeSpan, Condition)
-        case add(Addition)
+        case add(Addition, spelt: Operation)
         case get(Bytes, at: Version?, Staleness)
         case getWithLifetime(Bytes, Staleness)
         case getMany([Bytes], at: Version?, Staleness)
@@ -18,7 +20,9 @@ package struct JSONRequest: Sendable {
         case page(ScanRange, limit: Int, at: Version?, after: PageCursor?)
         case snapshot([KeyInterval])
         /// If the transaction `explains`, its answer names the cause of a failure.
-        case transaction(Transaction, explains: Bool)
+        case transaction(Transaction, explains: Bool, spelt: Transaction)
+        /// A request that fits the OpenAPI file, but has no clear meaning.
+        case refused(TenonError)
     }
 
     /// The `id` of the request, which the answer repeats unchanged; nil if the request has none.
@@ -78,7 +82,9 @@ extension JSONRequest {
                 ?? .put(key, value, condition)
         case "add":
             try accept(JSON.additionFields)
-            return .add(try json.addition())
+            let addition = try json.addition()
+            return json.refusal(of: addition).map(Work.refused)
+                ?? .add(addition, spelt: json.spelling(of: .add(addition)))
         case "get":
             try accept(["key", "at", "lifetime"] + JSON.stalenessFields)
             return try read(json)
@@ -89,9 +95,10 @@ extension JSONRequest {
             try accept(["key", "if"])
             return .delete(try json.bytesNeeded("key"), try json.condition("if"))
         case "deleteRange":
-            try accept(JSON.rangeFields)
+            try accept(JSON.deletionFields)
             let range = try json.range()
-            return .deleteRange(from: range.from, to: range.to)
+            return try json.refusal(ofDeleting: range).map(Work.refused)
+                ?? .deleteRange(from: range.from, to: range.to)
         case "scan":
             try accept(
                 JSON.rangeFields + JSON.stalenessFields + ["reverse", "limit", "at", "page"])
@@ -112,24 +119,13 @@ extension JSONRequest {
             return .snapshot(ranges.isEmpty ? [.everything] : ranges)
         case "txn":
             try accept(["if", "scanned", "then", "else", "explain"])
-            return try transaction(json)
+            return try json.transaction()
         default:
             throw InputError(
                 "\"\(name)\" is no op; there are put, add, get, getMany, delete, deleteRange, scan, "
                     + "page, snapshot, txn, and in `tenon pipe` also watch, unwatch, lock, renew "
                     + "and unlock")
         }
-    }
-
-    private static func transaction(_ json: JSON) throws(InputError) -> Work {
-        let transaction = Transaction(
-            conditions: try json.list("if").map(keyCondition), scanned: try json.ranges("scanned"),
-            then: try json.list("then").map(operation), else: try json.list("else").map(operation))
-        let explains = try json.flag("explain")
-        guard !explains || transaction.else.isEmpty else {
-            throw InputError("give \"explain\" or \"else\", not both")
-        }
-        return .transaction(explains ? transaction.explaining : transaction, explains: explains)
     }
 
     private static func cursor(_ text: String) throws(InputError) -> PageCursor {
@@ -151,52 +147,6 @@ extension JSONRequest {
             return try AnswerJSON.token(text)
         } catch {
             throw InputError(error.message)
-        }
-    }
-
-    private static func keyCondition(_ json: JSON) throws(InputError) -> KeyCondition {
-        try json.accept(["key"] + JSON.conditionFields, in: "a condition")
-        let condition = try json.conditionMembers()
-        guard condition != .none else {
-            throw InputError("a condition needs \"absent\", \"version\" or \"value\"")
-        }
-        return KeyCondition(key: try json.bytesNeeded("key"), condition: condition)
-    }
-
-    private static func operation(_ json: JSON) throws(InputError) -> Operation {
-        switch try json.text("op") {
-        case "put":
-            let (key, value) = (try json.bytesNeeded("key"), try json.bytesNeeded("value"))
-            if let lifetime = try json.lifetime() {
-                try json.accept(
-                    ["op", "key", "value", "expiresInMs"], in: "an expiring put in a txn")
-                return .putExpiring(key: key, value: value, lifetime: lifetime)
-            }
-            try json.accept(["op", "key", "value", "if"], in: "put in a txn")
-            return .put(key: key, value: value, condition: try json.condition("if"))
-        case "add":
-            try json.accept(["op"] + JSON.additionFields, in: "add in a txn")
-            return .add(try json.addition())
-        case "adjust":
-            try json.accept(["op", "key", "amount", "min", "max"], in: "adjust in a txn")
-            return .add(try json.addition().shared)
-        case "get":
-            try json.accept(["op", "key"], in: "get in a txn")
-            return .get(key: try json.bytesNeeded("key"))
-        case "delete":
-            try json.accept(["op", "key", "if"], in: "delete in a txn")
-            return .delete(key: try json.bytesNeeded("key"), condition: try json.condition("if"))
-        case "deleteRange":
-            try json.accept(["op"] + JSON.rangeFields, in: "deleteRange in a txn")
-            let range = try json.range()
-            return .deleteRange(from: range.from, to: range.to)
-        case "append":
-            try json.accept(["op", "prefix", "value"], in: "append in a txn")
-            let key = AppendedKey(prefix: try json.bytesNeeded("prefix"), tieBreaker: 0)
-            return .append(key, value: try json.bytesNeeded("value"))
-        default:
-            throw InputError(
-                "an op of a txn is put, add, adjust, append, get, delete or deleteRange")
         }
     }
 }

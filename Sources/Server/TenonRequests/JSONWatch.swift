@@ -36,10 +36,7 @@ package struct JSONWatch: Sendable {
     /// Starts the watch. A missing right or an old position fails here, before any event.
     package func start(on keys: Keyspace) async throws(TenonError) -> Watch {
         do {
-            let position = try after.map { text in
-                try UInt64(text).map { WatchPosition(after: Version($0)) }
-                    ?? WatchPosition(bytes: Base64.decode(text) ?? Bytes())
-            }
+            let position = try after.map(WatchPosition.init(versionOrBase64:))
             let watch = try await keys.watch(
                 range, after: position, inOrder: isInOrder, timeout: timeout)
             try await watch.confirm(timeout: timeout)

@@ -8,7 +8,25 @@ import TenonWire
 extension DrillFault {
     private var client: TenonClient { session.probe.client }
 
+    /// Upgrades under transactions with failing conditions, which all programs must apply alike.
     func upgrade() async throws -> FaultObservation {
+        let running = Task {
+            var load = ConditionLoad(
+                client.keyspace(session.homes.keyspace), starts: session.homes.starts)
+            await load.run()
+            return load
+        }
+        defer { running.cancel() }
+        var seen = try await replacePrograms()
+        running.cancel()
+        let load = await running.value
+        seen.problems += load.problem.map { [$0] } ?? []
+        if load.failedCount == 0 { seen.problems.append("no condition has failed") }
+        seen.found = "\(seen.found ?? ""); \(load.failedCount) transfers failed as a whole"
+        return seen
+    }
+
+    private func replacePrograms() async throws -> FaultObservation {
         var seen = FaultObservation()
         let (old, new) = (try cluster.executable(), try ProcessLauncher.ownExecutable())
         let before = try await UpgradeState(of: client)
@@ -20,7 +38,9 @@ extension DrillFault {
         try await end([nodes[0]])
         try launch(nodes[0], with: new)
         try await Task.sleep(for: plan.duration / 2)
-        seen.problems += try await complaints(ofVerifyBy: old, "with mixed programs")
+        for program in [old, new] {
+            seen.problems += try await complaints(ofVerifyBy: program, "with mixed programs")
+        }
         for node in nodes.suffix(1) { try await restart(node, with: new) }
         for program in [old, new] {
             for node in nodes { try await restart(node, with: program) }
@@ -92,12 +112,12 @@ extension DrillFault {
         return hasRefused ? [] : ["the old program has not refused the new folder"]
     }
 
-    /// Compares all replicas with `tenon verify` of a program, which is also a test of its client.
+    /// Compares the digests of all replicas with `tenon verify` of a program, which is also a test of its client.
     private func complaints(ofVerifyBy program: String, _ when: String) async throws -> [String] {
         let arguments = ["verify"] + cluster.clientArguments
         let output = try await BackgroundThread.value {
             try ProcessLauncher.output(of: program, arguments: arguments, hidesErrors: false)
         }
-        return output != nil ? [] : ["`tenon verify` of the old program has failed \(when)"]
+        return output != nil ? [] : ["`\(program) verify` has failed \(when)"]
     }
 }

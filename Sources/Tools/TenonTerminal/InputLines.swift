@@ -21,6 +21,8 @@ package struct InputLines {
     /// The buffer has no line feed between ``start`` and this index.
     private var searched = 0
     private var isAtEnd = false
+    /// Whether the last call has refused a line for its length. The next call skips this line.
+    package private(set) var isInLongLine = false
     /// The number of the line that ``next()`` returned last, from 1.
     package private(set) var lineNumber = 0
 
@@ -51,8 +53,17 @@ package struct InputLines {
 
     /// Returns the next line without its line feed; nil at the end.
     package mutating func next() async throws(InputError) -> ArraySlice<UInt8>? {
+        if isInLongLine { try await skipLine() }
         while true {
-            if let end = buffer[searched...].firstIndex(of: UInt8(ascii: "\n")) {
+            let end = buffer[searched...].firstIndex(of: UInt8(ascii: "\n"))
+            searched = end ?? buffer.count
+            guard searched - start <= InputLines.lineBytesMax else {
+                isInLongLine = true
+                lineNumber += 1
+                throw InputError(
+                    "line \(lineNumber) is over \(InputLines.lineBytesMax >> 20) MiB long")
+            }
+            if let end {
                 defer {
                     start = end + 1
                     searched = start
@@ -60,12 +71,19 @@ package struct InputLines {
                 lineNumber += 1
                 return buffer[start..<end]
             }
-            searched = buffer.count
             if isAtEnd { return lastLine() }
-            guard buffer.count - start <= InputLines.lineBytesMax else {
-                throw InputError(
-                    "line \(lineNumber + 1) is over \(InputLines.lineBytesMax) B long")
-            }
+            try await fill()
+        }
+    }
+
+    /// Drops the rest of the line, and keeps only one piece of it in memory.
+    private mutating func skipLine() async throws(InputError) {
+        isInLongLine = false
+        while true {
+            let end = buffer[searched...].firstIndex(of: UInt8(ascii: "\n"))
+            start = end.map { $0 + 1 } ?? buffer.count
+            searched = start
+            if end != nil || isAtEnd { return }
             try await fill()
         }
     }

@@ -88,7 +88,7 @@ extension TransactionScope {
 }
 
 extension TransactionStep {
-    /// Stores a value as JSON. If `condition` does not hold, this step alone is skipped.
+    /// Stores a value as JSON. If `condition` does not hold, the whole transaction fails.
     ///
     /// - Throws: ``TenonError/Kind/invalid`` if `value` cannot be encoded.
     public static func put(

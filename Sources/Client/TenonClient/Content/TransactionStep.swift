@@ -6,15 +6,33 @@ public import TenonCore
 /// let steps: [TransactionStep] = [.put("alice", "90"), .put("bob", "110"), .delete("order/7")]
 /// ```
 public struct TransactionStep: Hashable, Sendable {
-    let operation: Operation
+    package let operation: Operation
+    /// Whether a failed condition of ``operation`` skips only this step.
+    let isSkippable: Bool
+    /// The reason why no transaction takes this step; nil if there is none.
+    let refusal: TenonError?
 
-    /// Sets the value of a key. If `condition` does not hold, this step alone is skipped.
+    package init(operation: Operation, isSkippable: Bool = false, refusal: TenonError? = nil) {
+        self.operation = operation
+        self.isSkippable = isSkippable
+        self.refusal = refusal
+    }
+
+    /// Sets the value of a key. If `condition` does not hold, the whole transaction fails.
     public static func put(
         _ key: some BytesConvertible, _ value: some BytesConvertible,
         if condition: Condition = .none
     ) -> TransactionStep {
         let (key, value) = (key.tenonBytes, value.tenonBytes)
         return TransactionStep(operation: .put(key: key, value: value, condition: condition))
+    }
+
+    /// Sets the value of a key. If `condition` does not hold, the other steps run without this one.
+    public static func put(
+        _ key: some BytesConvertible, _ value: some BytesConvertible,
+        skipUnless condition: Condition
+    ) -> TransactionStep {
+        TransactionStep(operation: put(key, value, if: condition).operation, isSkippable: true)
     }
 
     /// Sets a value that the cluster deletes after `lifetime`.
@@ -28,8 +46,8 @@ public struct TransactionStep: Hashable, Sendable {
 
     /// Adds to the number that a key has as decimal text. A key without a value counts as 0.
     ///
-    /// The step fails if the value is no number, or if the sum would leave `bounds`. In the list
-    /// `then`, this counts as a failed condition of the whole transaction.
+    /// The whole transaction fails if the value is no number, or if the sum would leave `bounds`.
+    /// The sum keeps the lifetime of the value, unless the keyspace has a default lifetime.
     public static func add(
         _ amount: Int64, to key: some BytesConvertible,
         within bounds: ClosedRange<Int64> = .min ... .max
@@ -51,7 +69,7 @@ public struct TransactionStep: Hashable, Sendable {
     /// tablets that adjust the same key do not wait for each other. Use it for busy accounts.
     ///
     /// The step shares the key's lock if it is in the list `then`, and if the transaction does
-    /// nothing else with the key. In a cluster below logic version 4, it locks the key like `add`.
+    /// nothing else with the key. If the value expires, the step locks the key like `add`.
     public static func adjust(
         _ key: some BytesConvertible, by amount: Int64,
         within bounds: ClosedRange<Int64> = .min ... .max
@@ -71,17 +89,31 @@ public struct TransactionStep: Hashable, Sendable {
         return TransactionStep(operation: .append(key, value: value.tenonBytes))
     }
 
-    /// Deletes a key. If `condition` does not hold, this step alone is skipped.
+    /// Deletes a key. If `condition` does not hold, the whole transaction fails.
     public static func delete(
         _ key: some BytesConvertible, if condition: Condition = .none
     ) -> TransactionStep {
         TransactionStep(operation: .delete(key: key.tenonBytes, condition: condition))
     }
 
-    /// Deletes all keys with this prefix.
+    /// Deletes a key. If `condition` does not hold, the other steps run without this one.
+    public static func delete(
+        _ key: some BytesConvertible, skipUnless condition: Condition
+    ) -> TransactionStep {
+        TransactionStep(operation: delete(key, if: condition).operation, isSkippable: true)
+    }
+
+    /// Deletes all keys with this prefix. A transaction refuses an empty prefix.
     public static func deleteRange(prefix: some BytesConvertible) -> TransactionStep {
         let range = prefix.prefixRange
-        return TransactionStep(operation: .deleteRange(from: range.from, to: range.to))
+        return TransactionStep(
+            operation: .deleteRange(from: range.from, to: range.to),
+            refusal: range.from.isEmpty ? .emptyPrefix : nil)
+    }
+
+    /// Deletes all keys of the keyspace.
+    public static func deleteAll() -> TransactionStep {
+        TransactionStep(operation: .deleteRange(from: Bytes(), to: nil))
     }
 
     /// Deletes all keys from `from` up to `to`, which is not included.

@@ -18,12 +18,21 @@ extension Keyspace {
     }
 
     /// Deletes all keys with a prefix, like ``deleteRange(from:to:timeout:)``.
+    ///
+    /// - Throws: ``TenonError/Kind/invalid`` for an empty prefix: see ``deleteAll(timeout:)``.
     @discardableResult
     public func deleteRange(
         prefix: some BytesConvertible, timeout: Duration? = nil
     ) async throws -> RangeDeletion {
         let range = prefix.prefixRange
+        guard !range.from.isEmpty else { throw TenonError.emptyPrefix }
         return try await deleteRange(from: range.from, to: range.to, timeout: timeout)
+    }
+
+    /// Deletes all keys of the keyspace, like ``deleteRange(from:to:timeout:)``.
+    @discardableResult
+    public func deleteAll(timeout: Duration? = nil) async throws -> RangeDeletion {
+        try await deleteRange(from: Bytes(), to: nil, timeout: timeout)
     }
 
     /// Deletes all keys from `from` up to `to`, which is not included. A `to` of nil means the end
@@ -66,4 +75,11 @@ extension Keyspace {
         guard case .written(let version) = outcome else { throw outcome.unexpectedAnswer }
         return Point(tablet: point.tablet, version: version)
     }
+}
+
+extension TenonError {
+    /// The refusal of a deletion whose prefix may be empty by accident.
+    static let emptyPrefix = TenonError(
+        .invalid, .notApplied,
+        "the prefix is empty, and would delete all keys: give a prefix, or call deleteAll")
 }

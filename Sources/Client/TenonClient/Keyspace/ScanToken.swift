@@ -20,6 +20,9 @@ public struct ScanToken: Hashable, Sendable {
         self.origin = origin
     }
 
+    /// The longest token, in bytes: that of a node, with the fields before it.
+    package static let bytesMax = ScanRequest.pageTokenBytesMax + 64
+
     private static let borderKind: UInt8 = 1
     private static let withinKind: UInt8 = 2
 
@@ -31,6 +34,7 @@ public struct ScanToken: Hashable, Sendable {
     /// Restores a token. Callers within this package get a typed error.
     package init(parsing bytes: Bytes) throws(TenonError) {
         do {
+            guard bytes.count <= Self.bytesMax else { throw DecodingError.malformed("length") }
             var reader = ByteReader(bytes)
             let origin = try TokenOrigin.decode(from: &reader)
             self.init(try ScanToken.place(from: &reader), origin: origin)

@@ -12,7 +12,7 @@ public struct PageCursor: Hashable, Sendable, Codable, LosslessStringConvertible
 
     /// Restores a cursor from its ``description``; nil if the text is no cursor.
     public init?(_ text: String) {
-        guard let key = try? Bytes(urlText: text) else { return nil }
+        guard let key = try? Bytes(urlText: text, bytesMax: Limits.keyBytesMax) else { return nil }
         self.key = key
     }
 
@@ -20,7 +20,9 @@ public struct PageCursor: Hashable, Sendable, Codable, LosslessStringConvertible
     public var description: String { key.urlText }
 
     /// Decodes a cursor from its text.
-    public init(from decoder: any Decoder) throws { key = try Bytes(urlTextIn: decoder) }
+    public init(from decoder: any Decoder) throws {
+        key = try Bytes(urlTextIn: decoder, bytesMax: Limits.keyBytesMax)
+    }
 
     /// Encodes the cursor as its text.
     public func encode(to encoder: any Encoder) throws { try description.encode(to: encoder) }

@@ -19,7 +19,7 @@ extension Keyspace {
         if conditions: [KeyCondition] = [], then steps: [TransactionStep], timeout: Duration? = nil
     ) async throws -> TransactionResult {
         let deadline = client.deadline(after: timeout)
-        let transaction = Transaction(conditions: conditions, then: steps.map(\.operation))
+        let transaction = try Transaction(if: conditions, then: steps)
         var result = try await run(transaction, deadline)
         if result.succeeded { return result }
         do {

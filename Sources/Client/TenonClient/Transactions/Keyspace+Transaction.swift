@@ -7,6 +7,7 @@ extension Keyspace {
     /// Runs several steps as one atomic write.
     ///
     /// If all conditions hold, the transaction runs the steps of `then`, otherwise those of `else`.
+    /// The conditions and bounds of the steps of `then` count as conditions of the transaction.
     /// The keys may lie in up to 32 tablets: see <doc:ConditionsAndTransactions>.
     ///
     /// ```swift
@@ -24,9 +25,8 @@ extension Keyspace {
         if conditions: [KeyCondition] = [], then: [TransactionStep], else: [TransactionStep] = [],
         timeout: Duration? = nil
     ) async throws -> TransactionResult {
-        try await transaction(
-            if: conditions, then: then.map(\.operation), else: `else`.map(\.operation),
-            timeout: timeout)
+        try await run(
+            Transaction(if: conditions, then: then, else: `else`), client.deadline(after: timeout))
     }
 
     /// Runs a transaction of encoded operations. Callers within this package get a typed error.
@@ -80,10 +80,9 @@ extension Keyspace {
         var known = knownTabletMap
         let appends = wanted.appends
         if appends { transaction = try await numberingAppends(of: wanted, deadline) }
-        if (known?.logic ?? .first) < .aging, wanted.hasAdjustments,
-            try await client.directory(deadline: deadline).logic.inForce < .aging
-        {
-            transaction = wanted.withoutAdjustments
+        if (known?.logic ?? .first) < .safeDefaults, wanted.hasAdditions {
+            let directory = try await client.directory(deadline: deadline)
+            transaction.fitAdditions(toKeyspace: name, in: directory)
         }
         while true {
             do throws(TenonError) {
@@ -157,7 +156,7 @@ extension Keyspace {
     /// Adds to the number that a key has as decimal text. A key without a value counts as 0.
     ///
     /// Many clients can add to a key at the same time, and none of them has to try again. The sum
-    /// has no lifetime.
+    /// keeps the lifetime of the value, unless the keyspace has a default lifetime.
     ///
     /// ```swift
     /// let left = try await stock.add(-1, to: "tickets", within: 0 ... .max)

@@ -1,24 +1,34 @@
 internal import TenonCore
+internal import TenonWire
 
-/// Adjustments in a cluster below logic version 4, whose nodes know only additions (Rule U1).
+/// Additions and adjustments in a cluster below logic version 7 (Rule U1).
 extension Transaction {
-    var hasAdjustments: Bool {
-        then.contains(where: \.isAdjustment) || `else`.contains(where: \.isAdjustment)
-    }
+    var hasAdditions: Bool { allSteps.contains { if case .add = $0 { true } else { false } } }
 
-    /// The transaction with an addition for each adjustment. It has the same effect.
-    var withoutAdjustments: Transaction {
-        func replace(_ step: Operation) -> Operation {
-            guard case .add(var addition) = step else { return step }
-            addition.isShared = false
+    /// Rewrites the additions for the logic version in force.
+    ///
+    /// Below version 4, nodes know no adjustments, and an addition has the same effect. Below
+    /// version 7, an addition keeps a lifetime only if it says so. An adjustment stays unchanged
+    /// there, because it would no longer share its lock.
+    mutating func fitAdditions(toKeyspace name: String, in directory: Directory) {
+        let logic = directory.logic.inForce
+        let defaultLifetime = directory.keyspace(named: name).flatMap {
+            directory.safeguards[$0.id].defaultLifetime
+        }
+        func fitted(_ step: Operation) -> Operation {
+            guard case .add(var addition) = step, logic < .safeDefaults else { return step }
+            if logic < .aging {
+                addition.isShared = false
+            } else if !addition.isShared, addition.lifetime == nil, defaultLifetime == nil {
+                addition.keepsLifetime = true
+            }
             return .add(addition)
         }
-        var older = self
-        (older.then, older.else) = (then.map(replace), `else`.map(replace))
-        return older
+        then = then.map(fitted)
+        `else` = `else`.map(fitted)
     }
 
-    /// Returns `results` without the sums that ``withoutAdjustments`` returns for adjustments.
+    /// Returns `results` without the sums of the adjustments that have run as additions.
     func hidingSums(in results: [OperationResult], succeeded: Bool) -> [OperationResult] {
         guard results.contains(where: { $0.storedValue != nil }) else { return results }
         var results = results

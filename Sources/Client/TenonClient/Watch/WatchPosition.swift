@@ -8,6 +8,9 @@ internal import TenonWire
 public struct WatchPosition: Hashable, Sendable {
     typealias Part = WatchProgress.Part
 
+    /// The longest position, in bytes. It has a border and a version for each tablet.
+    static let bytesMax = 16 << 20
+
     /// The parts, in the order of keys and without gaps.
     let parts: [Part]
     /// The epoch in which the changes were reported (Rule C10); 0 if unknown.
@@ -31,6 +34,7 @@ public struct WatchPosition: Hashable, Sendable {
     /// - Throws: ``TenonError/Kind/invalid`` if the bytes are not a position.
     public init(bytes: Bytes) throws {
         do throws(DecodingError) {
+            guard bytes.count <= Self.bytesMax else { throw .malformed("length") }
             var reader = ByteReader(bytes)
             let origin = try TokenOrigin.decode(from: &reader)
             let epoch = try reader.identifier(Epoch.self)

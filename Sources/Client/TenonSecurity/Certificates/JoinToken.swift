@@ -7,6 +7,8 @@ import TenonWire
 package struct JoinToken: Sendable {
     private static let prefix = "tenon-join-1:"
     private static let pemBytesMax = 64 << 10
+    /// The longest line, in bytes. The addresses of the largest cluster fit.
+    private static let lineBytesMax = 8 << 20
 
     /// The addresses of the cluster's nodes.
     package let endpoints: [String]
@@ -34,7 +36,8 @@ package struct JoinToken: Sendable {
     package init(line: Secret) throws(SecurityError) {
         let invalid = SecurityError(
             "the join token is incomplete: copy the whole output of `tenon node invite`")
-        guard let text = line.revealed.withoutTextMarks.text?.filter({ !$0.isWhitespace }),
+        guard line.revealed.count <= JoinToken.lineBytesMax,
+            let text = line.revealed.withoutTextMarks.text?.filter({ !$0.isWhitespace }),
             text.hasPrefix(JoinToken.prefix),
             let bytes = Base64.decode(String(text.dropFirst(JoinToken.prefix.count)))
         else { throw invalid }

@@ -5,7 +5,8 @@ package struct Addition: Hashable, Sendable {
     /// The lowest and the highest sum that the step may write.
     package var lowest: Int64
     package var highest: Int64
-    /// The lifetime of the sum; nil if the sum does not expire.
+    /// The lifetime of the sum. With nil, the sum keeps the lifetime of the value from
+    /// ``LogicVersion/safeDefaults`` on. Below that version, it also needs ``keepsLifetime``.
     package var lifetime: TimeSpan?
     /// Whether the due time of the current value, if it has one, takes precedence over ``lifetime``.
     package var keepsLifetime = false
@@ -13,7 +14,7 @@ package struct Addition: Hashable, Sendable {
     /// lock unless the sum may expire (Rule S14). It needs ``LogicVersion/aging``.
     package var isShared = false
 
-    /// Whether the sum may get a lifetime, which needs ``LogicVersion/aging``.
+    /// Whether the step names a lifetime for the sum, which needs ``LogicVersion/aging``.
     package var mayExpire: Bool { lifetime != nil || keepsLifetime }
 
     package init(key: Bytes, amount: Int64, lowest: Int64 = .min, highest: Int64 = .max) {

@@ -164,11 +164,21 @@ package struct WatchProgress: Sendable {
         var changes: [Change] = []
         for place in lanes.indices {
             let count = lanes[place].changes.prefix { $0.version == version }.count
-            changes += lanes[place].changes.prefix(count).map(\.change)
+            // A replica has the transactions of one version in the order of their commits.
+            changes += lanes[place].changes.prefix(count).map(\.change).sorted { $0.precedes($1) }
             lanes[place].changes.removeFirst(count)
             // An empty slice would keep its whole answer in memory.
             if lanes[place].changes.isEmpty { lanes[place].changes = [] }
         }
         return (version, changes)
     }
+}
+
+extension Change {
+    /// The order within a version: deletions of ranges first, then the keys as in a scan.
+    fileprivate func precedes(_ other: Change) -> Bool {
+        isOfRange == other.isOfRange ? key < other.key : isOfRange
+    }
+
+    private var isOfRange: Bool { if case .deleteRange = self { true } else { false } }
 }

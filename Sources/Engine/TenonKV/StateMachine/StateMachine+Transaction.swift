@@ -195,7 +195,9 @@ struct TransactionPlan {
             hasFailedAddition = true
             return answers.append(current, of: key, as: OperationResult.conditionFailed)
         }
-        let kept = addition.keepsLifetime ? current.flatMap { lifetime(of: key, $0) } : nil
+        let keeps =
+            addition.keepsLifetime || addition.lifetime == nil && state.logic >= .safeDefaults
+        let kept = keeps ? current.flatMap { lifetime(of: key, $0) } : nil
         append(
             PlannedWrite(
                 key: key, value: sum, lifetime: kept ?? addition.lifetime.map { .span($0) }))
@@ -206,6 +208,7 @@ struct TransactionPlan {
     /// Returns the lifetime of the value that `key` has after the writes so far.
     private func lifetime(of key: Bytes, _ value: NewestValue) -> PlannedWrite.Lifetime? {
         if let lastWrite = lastWrite(of: key) { return writes[lastWrite].lifetime }
+        guard state.expiries.mayExist else { return nil }
         return reads.lifetimeRow(of: key, in: state.store).due(of: value.version).map { .until($0) }
     }
 

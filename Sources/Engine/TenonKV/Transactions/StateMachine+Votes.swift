@@ -40,11 +40,14 @@ extension StateMachine {
         at version: Timestamp, _ run: EntryRun
     ) -> Outcome? {
         guard takesPart(in: header) else { return .notRun(.outsideTablet) }
-        guard let verdict = decide(wanted.shares, of: header.id, run.reads) else {
+        var locks = wanted
+        if logic >= .safeDefaults, expiries.mayExist, !isPlanted(.poolDropsLifetime) {
+            locks.stopSharing { expiresWithoutPool($0.key, run.reads) }
+        }
+        guard let verdict = decide(locks.shares, of: header.id, run.reads) else {
             return .notRun(.locked)
         }
         let part = prepare.part
-        var locks = wanted
         let then = planIfSucceeding(part, sharing: verdict, at: version, run)
         let otherwise = plan(part.else, at: version, run)
         var answers = then?.answers ?? PlannedAnswers()
@@ -94,6 +97,14 @@ extension StateMachine {
         return voteYes(
             OpenTransaction(header: header, vote: decision, shares: verdict.shares, plan: nil),
             verdict.succeeds ? prepare.results : [])
+    }
+
+    /// Whether `key` has a lifetime, which the sums of a new pool would lose (Rule S14). Without a
+    /// pool, the exclusive lock is free whenever the shared lock is.
+    private func expiresWithoutPool(_ key: Bytes, _ reads: ReadSet) -> Bool {
+        let version = reads.value(of: key, in: store)?.version
+        return sharedPool(of: key) == nil
+            && reads.lifetimeRow(of: key, in: store).due(of: version) != nil
     }
 
     private func takesPart(in header: TransactionHeader) -> Bool {

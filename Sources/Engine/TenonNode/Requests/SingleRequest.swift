@@ -87,6 +87,7 @@ struct SingleRequest: Arrival {
         try Stop.ifRefused(
             checked.logicVersion.flatMap(requests.refusal(needing:))
                 ?? tablet.adoptionRefusal(of: checked))
+        if checked.deletesRange { requests.access.auditRangeDeletion(request, &waiter) }
         (keysRead, participants, session) = (
             checked.keysRead, checked.participants, checked.session
         )

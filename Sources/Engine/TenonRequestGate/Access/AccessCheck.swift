@@ -106,6 +106,16 @@ package final class AccessCheck {
         return event(for: request.body, by: client.caller)
     }
 
+    /// Lets the answer to an admitted deletion of a range cause an event, in every audit mode. A
+    /// restore needs the time of the deletion, and its author may be unknown.
+    package func auditRangeDeletion(_ request: Request, _ waiter: inout RequestWaiter) {
+        guard audit.isEnabled, waiter.followUp == nil, request.header.keyspace != .audit,
+            let operation = try? request.body.decodedOperation()
+        else { return }
+        waiter.followUp = FollowUp(
+            event(for: request, operation, by: waiter.connection.caller), in: audit)
+    }
+
     /// Adds the terms of a keyspace's holds and retention to a checked command.
     package func imposeTerms(
         on command: inout Bytes, _ checked: inout CheckedCommand, in keyspace: KeyspaceID

@@ -82,7 +82,7 @@ extension AccessCheck {
         for request: Request, _ operation: Operation?, by caller: Caller, keysMax: Int = .max
     ) -> AuditEvent {
         var event =
-            operation.map { self.event($0.auditVerb, by: caller) }
+            operation.map { self.event($0.auditVerb, by: caller, detail: $0.auditDetail) }
             ?? event(for: request.body, by: caller)
         guard request.body.isForData else { return event }
         event.keyspace = request.header.keyspace

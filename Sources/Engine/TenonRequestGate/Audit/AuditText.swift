@@ -78,6 +78,8 @@ extension Operation {
         }
     }
 
+    var auditDetail: String { steps?.deletesRange == true ? "with delete range" : "" }
+
     /// The keys of a write. A range names its first key.
     package var auditKeys: [Bytes] {
         if case .deleteRange(let from, _) = self { return [from] }

@@ -155,7 +155,7 @@ package final class Gatekeeper: Sendable {
         let words = headers.first(name: "Authorization")?.split(separator: " ") ?? []
         let token = words.count == 2 && words[0].lowercased() == "bearer" ? Bytes(words[1]) : nil
         let principal: Principal
-        if let token {
+        if let token, token.count <= ClientHello.tokenBytesMax {
             principal = Principal(token: token.sha256, by: rules, at: time)
         } else if let peer = transport.peer, words.isEmpty {
             principal = Principal(peer.credential, by: rules, at: time)

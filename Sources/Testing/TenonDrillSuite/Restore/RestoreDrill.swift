@@ -73,7 +73,7 @@ struct RestoreDrill: OwnLoadDrill {
             let second = Timestamp(
                 WallTime(milliseconds: (WallTime.now.milliseconds / 1_000 - 1) * 1_000))
             try await keyspace.holdHistory(of: ScanRange(), at: second)
-            try await keyspace.deleteRange(prefix: "")
+            try await keyspace.deleteAll()
             let deleted = Timestamp(.now)
             let digest = try await RestoreDrill.digest(of: keyspace, at: second)
             try await awaitBackup(of: deleted, client)

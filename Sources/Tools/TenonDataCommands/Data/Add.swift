@@ -9,13 +9,13 @@ struct Add: AsyncParsableCommand {
         abstract: "Add to the number of a key, and print the sum.",
         discussion: """
             The addition is atomic, and a key without a value counts as 0. The exit code is 1 if \
-            the value is no whole number, or if the sum would leave its bounds. Without an option \
-            for the TTL, the sum does not expire.
+            the value is no whole number, or if the sum would leave its bounds. The sum keeps the \
+            TTL of the value. Without --keep-ttl, a default TTL of the keyspace begins again.
 
             EXAMPLES
               tenon add visits 1
               tenon add alice -30 --min 0
-              tenon add logins/alice 1 --ttl 1m --keep-ttl
+              tenon add logins/alice 1 --ttl 1m
             """)
 
     @OptionGroup var options: KeyspaceOptions
@@ -26,13 +26,15 @@ struct Add: AsyncParsableCommand {
     var max: Int64?
     @Option(
         name: [.customLong("ttl"), .long],
-        help: .time("Delete the sum after this time: 500ms, 30s, 2h."),
+        help: .time("The TTL of the sum, if the value has none: 500ms, 30s, 2h."),
         transform: TimeOption.lifetime)
     var expiresIn: TimeSpan?
     @Flag(
         name: [.customLong("keep-ttl"), .long],
-        help: "Keep the TTL of the current value, if it has one.")
+        help: "Keep the TTL of the value, also instead of a default TTL.")
     var keepLifetime = false
+    @Flag(name: .customLong("restart-ttl"), help: "Replace the TTL of the value by that of --ttl.")
+    var restartLifetime = false
     @Flag(help: "Print JSON.")
     var json = false
     @Argument(help: "The key.")
@@ -41,7 +43,7 @@ struct Add: AsyncParsableCommand {
     @Argument(parsing: .allUnrecognized, help: "One whole number; a negative number subtracts.")
     var amount: [String] = []
 
-    private func addition() throws -> Addition {
+    func addition() throws -> Addition {
         let words = amount.filter { $0 != "--" }
         guard !words.contains("--help"), !words.contains("-h") else {
             throw CleanExit.helpRequest(self)
@@ -57,7 +59,11 @@ struct Add: AsyncParsableCommand {
         guard addition.lowest <= addition.highest else {
             throw ValidationError("--min must not exceed --max.")
         }
-        (addition.lifetime, addition.keepsLifetime) = (expiresIn, keepLifetime)
+        guard !restartLifetime || expiresIn != nil && !keepLifetime else {
+            throw ValidationError("--restart-ttl needs --ttl, and excludes --keep-ttl.")
+        }
+        addition.lifetime = expiresIn
+        addition.keepsLifetime = keepLifetime || expiresIn != nil && !restartLifetime
         return addition
     }
 

@@ -56,8 +56,7 @@ struct Pipe: AsyncParsableCommand {
         var lines = try InputLines(path: "-")
         try await withThrowingTaskGroup(of: Void.self) { group in
             var running = 0
-            while let line = try await lines.nextText() {
-                let (id, request) = Request.parse(line, timeout: connection.timeout?.duration)
+            while let (id, request) = try await nextRequest(in: &lines) {
                 // A request with `"wait":true` starts when no other request is running.
                 while running >= (request.isToWait ? 1 : inFlight) {
                     try await group.next()
@@ -76,12 +75,24 @@ struct Pipe: AsyncParsableCommand {
                         await watch?.value
                         try await output.write(["ok": true, "found": .bool(watch != nil)], id: id)
                     }
-                case .invalid(let message):
-                    let answer = AnswerJSON.failure(TenonError(.invalid, .notApplied, message))
-                    group.addTask { try await output.write(answer, id: id) }
+                case .refused(let error):
+                    group.addTask { try await output.write(AnswerJSON.failure(error), id: id) }
                 }
             }
             try await group.waitForAll()
+        }
+    }
+
+    /// Returns the request in the next line; nil at the end of the input.
+    private func nextRequest(in lines: inout InputLines) async throws -> (id: JSON?, Request)? {
+        do {
+            return try await lines.nextText().map {
+                Request.parse($0, timeout: connection.timeout?.duration)
+            }
+        } catch {
+            guard lines.isInLongLine else { throw error }
+            let message = "\(error): send several smaller requests"
+            return (nil, .refused(TenonError(.tooLarge, .notApplied, message)))
         }
     }
 
@@ -90,7 +101,7 @@ struct Pipe: AsyncParsableCommand {
         case call(PipeCall)
         case watch(JSONWatch, id: JSON)
         case unwatch(JSONUnwatch)
-        case invalid(String)
+        case refused(TenonError)
 
         /// Returns the request in a line, and its `id` if the line is valid JSON.
         static func parse(_ line: ArraySlice<UInt8>, timeout: Duration?) -> (id: JSON?, Request) {
@@ -106,7 +117,7 @@ struct Pipe: AsyncParsableCommand {
                 default: return (id, .call(try PipeCall(json, defaultTimeout: timeout)))
                 }
             } catch {
-                return (id, .invalid("\(error)"))
+                return (id, .refused(TenonError(.invalid, .notApplied, "\(error)")))
             }
         }
 
@@ -115,7 +126,7 @@ struct Pipe: AsyncParsableCommand {
             case .call(let request): request.isToWait
             case .watch(let request, _): request.isToWait
             case .unwatch(let request): request.isToWait
-            case .invalid: false
+            case .refused: false
             }
         }
     }

@@ -67,9 +67,7 @@ struct WatchCommand: AsyncParsableCommand {
     }
 
     private func position() throws -> WatchPosition? {
-        guard let after else { return nil }
-        if let version = UInt64(after) { return WatchPosition(after: Version(version)) }
-        return try WatchPosition(bytes: Base64.decode(after) ?? Bytes())
+        try after.map(WatchPosition.init(versionOrBase64:))
     }
 
     private func lines(of event: WatchEvent) throws -> [UInt8] {

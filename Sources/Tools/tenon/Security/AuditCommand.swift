@@ -11,8 +11,8 @@ struct AuditCommand: AsyncParsableCommand {
         commandName: "audit",
         abstract: "Read, verify and trim the audit log.",
         discussion: """
-            The audit log always records logins, denials and changes of the cluster. \
-            `tenon audit mode` adds the requests for the data of a keyspace.
+            The audit log always records logins, denials, range deletions and changes of the \
+            cluster. `tenon audit mode` adds the requests for the data of a keyspace.
 
             EXAMPLES
               tenon audit mode accounts writes
