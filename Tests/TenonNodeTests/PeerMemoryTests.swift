@@ -85,7 +85,7 @@ struct PeerMemoryTests {
         try learn(lesson)
         if isTrimmed { try reuseSegments() }
         let before = try evidence
-        // The position of a running peer is saved only once a minute.
+        // The position of a running peer is saved a little later.
         let isExact = !cluster.host(3).isRunning
         for cutsPower in [false, true] {
             if cutsPower { cluster.cutPower(2, keeping: .nothing) } else { cluster.crash(2) }
@@ -95,6 +95,19 @@ struct PeerMemoryTests {
             try check(after == before, "the memories stay")
             cluster.run(for: .milliseconds(500))
         }
+    }
+
+    @Test func `the position after a write outlasts a power cut of all nodes`() throws {
+        try check(cluster.put("a", "new") != nil, "the log grows")
+        cluster.run(for: .milliseconds(300))
+        let reported = try evidence[0].position
+        cluster.run(for: .seconds(3))
+        let settled = try keeper.loop.log.status.lastBatch
+        cluster.run(for: .seconds(5))
+        #expect(try keeper.loop.log.status.lastBatch == settled, "an idle node writes nothing")
+        for node in [2, 1, 3] { cluster.cutPower(node, keeping: .nothing) }
+        cluster.start(2)
+        #expect(try evidence[0].position >= reported)
     }
 
     @Test func `an answer about a node counts only if another node gives it`() throws {

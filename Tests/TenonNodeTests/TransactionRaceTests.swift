@@ -260,7 +260,7 @@ import Testing
         var generator = SeededGenerator(seed: 1)
         let plan = try RecoveryPlan.make(
             from: [report], lost: (1...3).filter { $0 != survivor }.map { "n\($0)" },
-            lostAt: cluster.wallTime, using: &generator)
+            lostAt: cluster.wallTime, acceptingTorn: ["default"], using: &generator)
         #expect(try RecoveryPlan(decoding: plan.encoded()) == plan)
         return plan
     }

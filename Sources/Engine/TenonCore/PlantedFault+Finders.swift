@@ -9,7 +9,8 @@
                 .stalledLeaderStays, .isolatedLeaderServes, .silentLeaderKept,
                 .exposedLayoutAllowed, .leadersStayAway, .gatewayHeadUnchecked, .loadIgnored,
                 .rotationSkipsTables,
-                .deafLeaderStays, .everyTimeoutRaisesTerm, .slowestVoterCounts, .epochFenceOff,
+                .deafLeaderStays, .everyTimeoutRaisesTerm, .slowestVoterCounts,
+                .recoveryTearsTransactions,
                 .oldAuthorityTrusted, .deadClientAwaited, .newestLogicAtOnce, .backupSkipsPage,
                 .lastAddressForgotten, .logReaderAwaited:
                 true
@@ -62,7 +63,7 @@
             case .liftEndsEarly, .liftRepeated, .lateTargetChangesRule, .unseenVoterIgnored: true
             case .watchWaitsBeyondRetention: true
             case .freeSpaceTrusted: true
-            case .objectionConcealed: true
+            case .objectionConcealed, .epochFenceOff: true
             case .firstWelcomeTrusted, .endedEpochKept: true
             case .snapshotStartsAgain, .snapshotSkipsLostChunks, .assignedReplicasIgnored: true
             case .newLifeUnasked, .outdatedFolderRuns, .bootsForgotten, .refusalNotSaved,

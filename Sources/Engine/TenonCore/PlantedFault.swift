@@ -273,6 +273,8 @@ package enum PlantedFault: Sendable {
     case slowestVoterCounts
     /// Nodes of an epoch that a recovery ended continue, and other nodes accept them (Rule C10).
     case epochFenceOff
+    /// A recovery overlooks the transactions that only some of their tablets keep (Rule C10).
+    case recoveryTearsTransactions
     /// A recovery cuts the entries that only a witness has (Rule C10).
     case witnessEntriesCut
     /// A recovery sets the directory back behind the copy that a survivor has saved (Rule C10).

@@ -50,6 +50,9 @@ extension Peers {
         if let memory = registry.advance(node, to: position, now: now) {
             remember(memory, of: node)
         }
+        for peer in registry.takeDueNodes(lastEntriesAt: loop.log.lastEntriesAt, now: now) {
+            saveMemory(of: peer)
+        }
         try forEachMessage(in: &reader) { handle($0, from: node, now: now) }
     }
 

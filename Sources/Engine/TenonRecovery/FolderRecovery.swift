@@ -50,8 +50,7 @@ package enum FolderRecovery {
         let own = plan.tablets.filter { $0.chosen.node == folder.identity.node }
         let survivor = try SurvivorFolder(
             folder, fileSystem: fileSystem, configuration: configuration)
-        let records =
-            try survivor.records(of: own, plan.directory) + survivor.divergenceNotes(after: plan)
+        let records = try survivor.records(of: plan) + survivor.divergenceNotes(after: plan)
         if underWay == nil { try file.write(plan) }
         if !records.isEmpty { try survivor.append(records) }
         try begin(plan, in: &folder, fileSystem)
@@ -141,47 +140,73 @@ package enum FolderRecovery {
 }
 
 extension SurvivorFolder {
-    /// Returns the log records with which `tablets` continue from this folder. Entries that are
-    /// already in the log are left out.
-    fileprivate func records(
-        of tablets: [RecoveryPlan.Tablet], _ directory: RestoredDirectory?
-    ) throws(RecoveryError) -> [LogRecord] {
+    /// Returns the log records with which the tablets continue from this folder, and those that
+    /// cut the logs of its other voters.
+    fileprivate func records(of plan: RecoveryPlan) throws(RecoveryError) -> [LogRecord] {
+        let node = folder.identity.node
+        let tablets = plan.tablets.filter {
+            $0.chosen.node == node || $0.isCut && $0.voters.contains(node)
+        }
         // `replicas()` opens every store of the folder.
         guard !tablets.isEmpty else { return [] }
         let replicas = try replicas()
         var records: [LogRecord] = []
         for tablet in tablets {
+            let own = tablet.membership.incoming.first { $0.node == node }?.replica
             guard let replica = replicas.first(where: { $0.report.tablet == tablet.tablet }),
-                replica.report.replica == tablet.chosen.replica, replica.report.verdict.isWhole
+                replica.report.replica == own, replica.report.verdict.isWhole
             else { throw changed(tablet, "its replica is not there, or not whole") }
-            var entries = [tablet.configurationEntry]
-            if tablet.tablet == .directory, let directory {
+            var entries = tablet.newEntries
+            if tablet.tablet == .directory, let directory = plan.directory {
                 entries += directory.entries(after: tablet.configurationEntry.position)
             }
-            let hasBegun =
-                entries.contains { $0.position == replica.report.last }
-                && replica.report.membership == tablet.membership
-            guard hasBegun || replica.report.last == tablet.last else {
-                throw changed(
-                    tablet, "its log ends at \(replica.report.last.index), not \(tablet.last.index)"
-                )
+            guard let kept = try lastKept(of: replica.report, before: entries, tablet) else {
+                continue
             }
-            let (id, own) = (tablet.tablet, tablet.chosen.replica)
-            // The replica votes for itself, so no other replica gets its vote in this term.
-            //
-            // The hard state comes first, because a crash can cut the records off at any place.
-            // Raft refuses a log that ends in a newer term than its hard state.
-            records.append(
-                .hardState(
-                    tablet: id, replica: own,
-                    HardState(term: tablet.term, vote: own, commit: tablet.commit)))
-            if let reset = replica.logReset {
-                records.append(
-                    .reset(tablet: id, replica: own, at: reset.index, term: reset.term))
-            }
-            for entry in entries where entry.index > replica.report.last.index {
-                records.append(.entries(tablet: id, replica: own, entries: [entry]))
-            }
+            records += self.records(of: replica, appending: entries, after: kept, tablet)
+        }
+        return records
+    }
+
+    /// Returns the last entry of `copy` that stays, which is one of `entries` after an interruption.
+    /// Returns nil if the copy is not the chosen one, and has none of the entries that are cut.
+    private func lastKept(
+        of copy: SurvivorReport.Tablet, before entries: [Entry], _ tablet: RecoveryPlan.Tablet
+    ) throws(RecoveryError) -> LogIndex? {
+        let hasBegun =
+            entries.contains { $0.position == copy.last }
+            && (copy.last.index < tablet.configurationEntry.index
+                || copy.membership == tablet.membership)
+        if hasBegun { return copy.last.index }
+        let isChosen = copy.replica == tablet.chosen.replica
+        if isChosen, copy.last != tablet.chosenEnd {
+            throw changed(
+                tablet, "its log ends at \(copy.last.index), not \(tablet.chosenEnd.index)")
+        }
+        let end = tablet.last.index
+        if tablet.isCut, copy.transactions.details?.lastFixed ?? copy.last.index > end {
+            throw changed(tablet, "its log can no longer be cut after entry \(end)")
+        }
+        return isChosen || copy.last.index > end && copy.term(at: end) == tablet.last.term
+            ? end : nil
+    }
+
+    private func records(
+        of replica: Replica, appending entries: [Entry], after kept: LogIndex,
+        _ tablet: RecoveryPlan.Tablet
+    ) -> [LogRecord] {
+        let (id, own) = (tablet.tablet, replica.report.replica)
+        // The vote is for the chosen replica, so no other replica gets it in this term.
+        //
+        // The hard state comes first, because a crash can cut the records off at any place.
+        // Raft refuses a log that ends in a newer term than its hard state.
+        let state = HardState(term: tablet.term, vote: tablet.chosen.replica, commit: tablet.commit)
+        var records = [LogRecord.hardState(tablet: id, replica: own, state)]
+        if let reset = replica.logReset {
+            records.append(.reset(tablet: id, replica: own, at: reset.index, term: reset.term))
+        }
+        for entry in entries where entry.index > kept {
+            records.append(.entries(tablet: id, replica: own, entries: [entry]))
         }
         return records
     }
@@ -224,15 +249,6 @@ extension SurvivorFolder {
         } catch {
             throw .log(directory: folder.directory, error)
         }
-    }
-}
-
-extension RecoveryPlan.Tablet {
-    /// The entry with the new configuration, in which the voters are survivors.
-    package var configurationEntry: Entry {
-        Entry(
-            index: last.index.next, term: term, kind: .configuration,
-            payload: membership.encoded())
     }
 }
 

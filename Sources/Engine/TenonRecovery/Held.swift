@@ -1,4 +1,5 @@
 import TenonCore
+import TenonKV
 import TenonRaft
 
 /// A survivor's copy of a tablet.
@@ -29,10 +30,14 @@ extension SurvivorReport.Tablet {
     /// Whether a tablet can continue from this copy. A witness needs the data of another copy.
     var hasData: Bool { verdict.isWhole && (!isWitness || continued != nil) && !awaitsData }
 
-    /// Whether the report has every transaction that the replica has ever committed.
-    var listsAllCommits: Bool {
-        hasData && terms.first?.index == .zero
+    /// The bounds of the commits that the report does not list; nil if there are no known bounds.
+    var forgottenCommits: ForgottenCommits? {
+        guard hasData else { return nil }
+        if let details = transactions.details { return details.forgotten }
+        let listsAll =
+            terms.first?.index == .zero
             && transactions.commits.count < SurvivorTransactions.commitsMax
+        return listsAll ? ForgottenCommits() : nil
     }
 
     /// Whether the replica is empty until a snapshot arrives. The empty copy of a voter can be

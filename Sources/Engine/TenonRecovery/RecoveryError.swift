@@ -19,6 +19,8 @@ package enum RecoveryError: Error, Sendable, CustomStringConvertible {
     case notCreatedYet([TabletID])
     case noWholeCopy([(tablet: TabletID, reasons: [String])])
     case plannedWithDefect(TabletID, DecodingError)
+    /// These keyspaces may serve parts of transactions, and the operator has not accepted all.
+    case tornTransactions(keyspaces: [String])
 
     // Errors of a data folder.
     case noFolder(directory: String)
@@ -63,6 +65,10 @@ package enum RecoveryError: Error, Sendable, CustomStringConvertible {
         case .noWholeCopy(let tablets): RecoveryError.noWholeCopy(tablets)
         case .plannedWithDefect(let tablet, let error):
             "no configuration can be made for tablet \(tablet): \(error)"
+        case .tornTransactions(let keyspaces):
+            "nothing was changed: transactions of \(keyspaces.joined(separator: ", ")) may be torn, "
+                + "so that only some of their writes remain: inspect further survivors, restore a "
+                + "backup, or accept this with --accept-torn \(keyspaces.joined(separator: ","))"
         default: nil
         }
     }

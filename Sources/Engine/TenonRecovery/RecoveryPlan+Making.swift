@@ -17,11 +17,15 @@ extension RecoveryPlan {
     /// - Parameters:
     ///   - lostAt: the time of the loss. No lost node has accepted writes after this time.
     ///   - abandoned: the tablets whose data the operator gives up if no survivor has a whole copy.
+    ///   - acceptingTorn: the keyspaces that keep all surviving entries, even if this tears
+    ///     transactions. Before it applies the plan, the caller passes the same names to
+    ///     ``requireWholeTransactions(_:accepting:)``.
     /// - Throws: ``RecoveryError``, an error of planning.
     /// - Complexity: O(reports · tablets²).
     package static func make(
         from reports: [SurvivorReport], lost names: [String], lostAt: WallTime,
-        abandoned: Set<TabletID> = [], using generator: inout some RandomNumberGenerator
+        abandoned: Set<TabletID> = [], acceptingTorn: Set<String> = [],
+        using generator: inout some RandomNumberGenerator
     ) throws(RecoveryError) -> RecoveryPlan {
         try requireOneCluster(reports)
         // Before logic version 5, an older program may have to apply the plan (Rule U1).
@@ -52,16 +56,12 @@ extension RecoveryPlan {
             guard plan.newTablets.isEmpty else { throw .notCreatedYet(plan.newTablets) }
             throw .nothingToDo(lost: survey.lost.map(\.name))
         }
-        if !isPlanted(.mergedTabletCountsAsLost) {
-            standing.formUnion(survey.tablets.filter(survey.isMerged))
+        if isCombining {
+            survey.restoreDirectory(in: &plan)
+            let evidence = TwoSiteEvidence(reports: reports, directory: survey.directory)
+            plan.complete = evidence.completeTablets(of: plan)
         }
-        plan.torn = TornTransaction.all(
-            in: plan, from: reports, standing: standing, vanished: survey.vanishedTablets(of: plan))
-        plan.unchecked = survey.uncheckedTablets(of: plan)
-        guard isCombining else { return plan }
-        survey.restoreDirectory(in: &plan)
-        let evidence = TwoSiteEvidence(reports: reports, directory: survey.directory)
-        plan.complete = evidence.completeTablets(of: plan)
+        survey.review(of: plan, standing: standing).mend(&plan, accepting: acceptingTorn)
         return plan
     }
 
@@ -157,25 +157,6 @@ private struct SurvivorSurvey {
         return Set(named + held + unappliedSplits.map(\.split.newTablet)).sorted()
     }
 
-    /// Returns the tablets that may have forgotten a transaction that another tablet of their
-    /// keyspace loses.
-    func uncheckedTablets(of plan: RecoveryPlan) -> [TabletID] {
-        var keyspaces: [TabletID: KeyspaceID] = [:]
-        for copy in reports.flatMap(\.tablets) where copy.verdict.isWhole {
-            keyspaces[copy.tablet] = copy.keyspace
-        }
-        for tablet in directory.tablets { keyspaces[tablet.id] = tablet.keyspace }
-        let losing = plan.tablets.map(\.tablet) + plan.abandoned
-        return tablets.filter { id in
-            guard !plan.abandoned.contains(id), !isMerged(id),
-                losing.contains(where: { $0 != id && keyspaces[$0] == keyspaces[id] })
-            else { return false }
-            // A node without a report can have newer commits of a tablet that keeps its majority.
-            guard missing.isEmpty || losing.contains(id) else { return true }
-            return copies(of: id).newest?.copy.listsAllCommits != true
-        }
-    }
-
     /// Whether a whole copy of another tablet has taken over the keys of this tablet. A copy from
     /// before the freeze must not serve again, and a missing copy is no loss (Rule M6).
     func isMerged(_ id: TabletID) -> Bool {
@@ -204,15 +185,16 @@ private struct SurvivorSurvey {
         }
     }
 
-    /// Returns the facts that decide about the tablets that no survivor knows.
-    func vanishedTablets(of plan: RecoveryPlan) -> VanishedTablets {
+    /// Returns the facts that decide about the transactions over tablets.
+    func review(of plan: RecoveryPlan, standing: Set<TabletID>) -> TransactionReview {
         let setBack = plan.tablets.filter { tablet in
             copies(of: tablet.tablet).contains {
                 $0.node == tablet.chosen.node && lacksMerge($0.copy)
             }
         }
-        return VanishedTablets(
-            besides: tablets, plan, reports, directory, lackingMerges: setBack.map(\.tablet))
+        return TransactionReview(
+            reports: reports, directory: directory, tablets: tablets, standing: standing,
+            merged: Set(tablets.filter(isMerged)), setBack: setBack.map(\.tablet))
     }
 
     /// Whether the directory records a merge that a copy lacks. If the source is removed, its keys

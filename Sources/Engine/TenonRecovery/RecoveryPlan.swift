@@ -110,7 +110,7 @@ package struct RecoveryPlan: Hashable, Sendable {
         /// The copy from which the tablet continues. Of the whole copies with data, and the
         /// witnesses that continue one, this copy has the highest term, then the highest index.
         package var chosen: Member
-        /// The end of the chosen copy's log. The new configuration is the next entry.
+        /// The last entry that the chosen copy keeps. The new entries follow it.
         package var last: LogPosition
         /// The term of the new configuration's entry, higher than every term that a survivor knows.
         package var term: Term
@@ -127,6 +127,8 @@ package struct RecoveryPlan: Hashable, Sendable {
         package var isOutdated: Bool
         /// The copies of all survivors, including the chosen copy, sorted by node.
         package var copies: [Copy]
+        /// Nil if the chosen log keeps its transactions whole as it is. Needs logic version 7.
+        var mending: Mending?
 
         package init(
             tablet: TabletID, chosen: Member, last: LogPosition, term: Term, commit: LogIndex,
@@ -169,7 +171,8 @@ package struct RecoveryPlan: Hashable, Sendable {
 ///     new tablet count 4 · tablet 8… · torn count 4 · torn transactions ·
 ///     (unchecked count 4 · tablet 8…, if there are any or more follows) ·
 ///     (lists all survivors 1 · (flag 1, directory), from logic version 5 on) ·
-///     (complete count 4 · tablet 8…, if there are any) · CRC-32C 4
+///     (complete count 4 · tablet 8…, if there are any or more follows) ·
+///     ((flag 1, mending) of each tablet, if there is any) · CRC-32C 4
 extension RecoveryPlan {
     private static let magic: UInt32 = 0x5052_4E54  // "TNRP"
     private static let formatVersion: UInt16 = 4
@@ -192,14 +195,19 @@ extension RecoveryPlan {
         writer.tablets(newTablets)
         writer.uint32(UInt32(torn.count))
         for transaction in torn { transaction.encode(to: &writer) }
-        let hasMore = listsAllSurvivors || directory != nil || !complete.isEmpty
+        let isMended = tablets.contains { $0.mending != nil }
+        let hasMore = listsAllSurvivors || directory != nil || !complete.isEmpty || isMended
         if !unchecked.isEmpty || hasMore { writer.tablets(unchecked) }
         if hasMore {
             writer.flag(listsAllSurvivors)
             writer.flag(directory != nil)
             directory?.encode(to: &writer)
         }
-        if !complete.isEmpty { writer.tablets(complete) }
+        if !complete.isEmpty || isMended { writer.tablets(complete) }
+        for tablet in tablets where isMended {
+            writer.flag(tablet.mending != nil)
+            tablet.mending?.encode(to: &writer)
+        }
         writer.uint32(CRC32C(writer.bytes).rawValue)
         return writer.take()
     }
@@ -229,6 +237,9 @@ extension RecoveryPlan {
             if try reader.flag("directory") { directory = try RestoredDirectory(from: &reader) }
         }
         if !reader.isAtEnd { complete = try reader.tablets("complete") }
+        for place in reader.isAtEnd ? 0..<0 : tablets.indices where try reader.flag("mending") {
+            tablets[place].mending = try Mending(from: &reader)
+        }
         try reader.finish()
         guard newEpoch > epoch else { throw .malformed("an epoch that does not rise") }
     }

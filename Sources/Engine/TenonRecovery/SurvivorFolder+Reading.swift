@@ -53,6 +53,10 @@ extension SurvivorFolder {
             report.directoryVersions = replicas.flatMap(\.versions)
                 .suffix(SurvivorReport.directoryVersionsMax)
         }
+        // An older program may have to read the report, or to apply the plan (Rule U1).
+        for place in report.tablets.indices where report.directory.logic.inForce < .safeDefaults {
+            report.tablets[place].transactions.details = nil
+        }
         return report
     }
 
@@ -180,7 +184,7 @@ extension SurvivorFolder {
         noteRangeChanges(in: entries, machine, &report)
         do {
             report.transactions = try SurvivorTransactions(
-                machine, entries, isWitness: report.isWitness)
+                replica, entries, isWitness: report.isWitness)
         } catch {
             report.verdict = .damaged("an entry of its log is unreadable: \(error)")
         }

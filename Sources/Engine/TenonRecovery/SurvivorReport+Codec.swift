@@ -7,6 +7,7 @@ import TenonWire
 ///     magic 4 · version 2 · cluster 16 · epoch 8 · node 4 · name · folder · directory
 ///     tablet count 4 · tablets · generation 8 of each, from logic version 4 on
 ///     (flag 1, last removed tablet 8) · version count 4 · version 8…, from logic version 5 on
+///     (flag 1, details of transactions) of each tablet, from logic version 7 on
 ///     CRC-32C of all before 4
 extension SurvivorReport {
     private static let magic: UInt32 = 0x5352_4E54  // "TNRS"
@@ -25,7 +26,8 @@ extension SurvivorReport {
         directory.encode(to: &writer)
         writer.uint32(UInt32(tablets.count))
         for tablet in tablets { tablet.encode(to: &writer) }
-        let hasMore = lastRemoved != nil || !directoryVersions.isEmpty
+        let hasDetails = tablets.contains { $0.transactions.details != nil }
+        let hasMore = lastRemoved != nil || !directoryVersions.isEmpty || hasDetails
         if hasMore || tablets.contains(where: { $0.generation > .none }) {
             for tablet in tablets { writer.identifier(tablet.generation) }
         }
@@ -34,6 +36,10 @@ extension SurvivorReport {
             if let lastRemoved { writer.identifier(lastRemoved) }
             writer.uint32(UInt32(directoryVersions.count))
             for version in directoryVersions { writer.identifier(version) }
+        }
+        for tablet in tablets where hasDetails {
+            writer.flag(tablet.transactions.details != nil)
+            tablet.transactions.details?.encode(to: &writer)
         }
         writer.uint32(CRC32C(writer.bytes).rawValue)
         return writer.take()
@@ -61,6 +67,10 @@ extension SurvivorReport {
             for _ in 0..<(try reader.count("versions", itemBytes: 8, atMost: bound)) {
                 directoryVersions.append(try reader.identifier(Timestamp.self))
             }
+        }
+        for place in reader.isAtEnd ? 0..<0 : tablets.indices where try reader.flag("details") {
+            tablets[place].transactions.details = try SurvivorTransactions.Details(
+                from: &reader, commitCount: tablets[place].transactions.commits.count)
         }
         try reader.finish()
     }

@@ -1,5 +1,6 @@
 package import TenonCore
 import TenonKV
+import TenonNode
 import TenonRaft
 
 /// The transactions over tablets that a survivor's replica knows, at the end of its log (Rule S10).
@@ -18,19 +19,63 @@ package struct SurvivorTransactions: Hashable, Sendable {
     package private(set) var lowestVote: Timestamp?
     /// The newest commits that the store remembers or the log contains, oldest first.
     package private(set) var commits: [Commit] = []
+    /// Nil for a witness, and in a report below logic version 7.
+    var details: Details?
 
     package init() {}
 
-    /// Reads the transactions from a replica's state, and from all entries of its log.
-    init(_ machine: StateMachine, _ entries: [Entry], isWitness: Bool = false) throws(DecodingError)
-    {
+    /// Reads the transactions from a replica's state, and from all entries of its log. Afterwards,
+    /// the state machine may have applied these entries.
+    init(_ replica: StoppedReplica, _ entries: [Entry], isWitness: Bool) throws(DecodingError) {
+        let machine = replica.machine
         var walk = LogWalk(machine.standingEvents)
         for entry in entries where entry.kind == .commands {
             try walk.take(entry, isApplied: !isWitness && entry.index <= machine.appliedIndex)
         }
+        let all = walk.committed.values.sorted { ($0.version, $0.id) < ($1.version, $1.id) }
+        commits = all.suffix(SurvivorTransactions.commitsMax)
         lowestVote = walk.votes.values.min()
-        let sorted = walk.committed.values.sorted { ($0.version, $0.id) < ($1.version, $1.id) }
-        commits = sorted.suffix(SurvivorTransactions.commitsMax)
+        guard !isWitness else { return }
+        let unapplied = entries.filter { $0.index > machine.appliedIndex }
+        var details = Details(places: commits.compactMap { walk.places[$0.id] })
+        details.forgotten = Self.forgotten(by: replica, unapplied, all.dropLast(commits.count))
+        details.lastFixed =
+            unapplied.last { $0.kind == .configuration || $0.changesKeys }?.index
+            ?? machine.appliedIndex
+        let exact = walk.votes.isEmpty ? nil : Self.openVotes(of: replica, after: unapplied)
+        let open = exact ?? walk.votes.map { Vote(id: $0.key, version: $0.value) }
+        details.open = open.sorted { $0.id < $1.id }
+        lowestVote = open.map(\.version).min()
+        self.details = details
+    }
+
+    /// Returns the bounds of the commits that neither the store nor the log names, and of `omitted`.
+    private static func forgotten(
+        by replica: StoppedReplica, _ unapplied: [Entry], _ omitted: ArraySlice<Commit>
+    ) -> ForgottenCommits {
+        let machine = replica.machine
+        let hasWholeLog = replica.base.index == .zero && machine.generation <= .first
+        var forgotten = hasWholeLog ? ForgottenCommits() : machine.forgottenCommits
+        for entry in unapplied where MergeStep(entry)?.isLast == true {
+            forgotten.raiseFloor(to: CommandBatch.stamps(of: entry.payload)?.last ?? .newest)
+        }
+        for commit in omitted {
+            for other in commit.tablets where other != machine.tablet {
+                forgotten.note(commit.version, with: other)
+            }
+        }
+        return forgotten
+    }
+
+    /// Applies `entries`, to learn which prepares are open. Returns nil if an entry needs a running
+    /// node, or a damaged block.
+    private static func openVotes(of replica: StoppedReplica, after entries: [Entry]) -> [Vote]? {
+        guard !entries.contains(where: \.changesKeys), (try? entries.forEach(replica.apply)) != nil
+        else { return nil }
+        return replica.machine.standingEvents.compactMap { event in
+            guard case .voted(let header, let vote) = event else { return nil }
+            return Vote(id: header.id, version: vote.version)
+        }
     }
 
     /// Adds the transactions of the copy that a witness's log continues. The copy knows which votes
@@ -67,6 +112,11 @@ package struct SurvivorTransactions: Hashable, Sendable {
     }
 }
 
+extension Entry {
+    /// Whether the entry belongs to a split or a merge.
+    fileprivate var changesKeys: Bool { kind == .split || MergeStep(self) != nil }
+}
+
 /// Follows the steps of transactions through a log, without applying the entries.
 ///
 /// A prepare counts as a yes vote, although the tablet may have declined it. So ``votes`` can have
@@ -74,6 +124,7 @@ package struct SurvivorTransactions: Hashable, Sendable {
 private struct LogWalk {
     private(set) var votes: [TransactionID: Timestamp] = [:]
     private(set) var committed: [TransactionID: SurvivorTransactions.Commit] = [:]
+    private(set) var places: [TransactionID: SurvivorTransactions.Place] = [:]
     private var participants: [TransactionID: [TabletID]] = [:]
 
     init(_ standing: [TransactionEvent]) {
@@ -82,7 +133,7 @@ private struct LogWalk {
             case .voted(let header, let vote): note(header, votedAt: vote.version)
             case .committed(let header, let decision):
                 note(header, votedAt: nil)
-                commit(header.id, decision)
+                commit(header.id, decision.version, at: .init(succeeded: decision.succeeded))
             case .declined, .aborted: continue
             }
         }
@@ -103,7 +154,10 @@ private struct LogWalk {
             switch (step, command.session) {
             case (.prepare(let prepare), let session?):
                 note(prepare.header(session), votedAt: isApplied ? nil : version)
-            case (.commit(let id, let decision), _): commit(id, decision)
+            case (.commit(let id, let decision), _):
+                let place = SurvivorTransactions.Place(
+                    index: entry.index, version: batch.base, succeeded: decision.succeeded)
+                commit(id, decision.version, at: place)
             case (.abort(let id), _) where !isApplied: votes[id] = nil
             default: continue
             }
@@ -115,10 +169,13 @@ private struct LogWalk {
         if committed[header.id] == nil, votes[header.id] == nil { votes[header.id] = version }
     }
 
-    private mutating func commit(_ id: TransactionID, _ decision: Decision) {
+    /// Notes a commit. Only its first entry has an effect.
+    private mutating func commit(
+        _ id: TransactionID, _ version: Timestamp, at place: SurvivorTransactions.Place
+    ) {
         votes[id] = nil
-        guard let tablets = participants[id] else { return }
-        committed[id] = SurvivorTransactions.Commit(
-            id: id, version: decision.version, tablets: tablets)
+        guard let tablets = participants[id], committed[id] == nil else { return }
+        committed[id] = SurvivorTransactions.Commit(id: id, version: version, tablets: tablets)
+        places[id] = place
     }
 }

@@ -14,7 +14,7 @@
 //
 // - The data folders of the survivors: identity, log, stores, and a copy of the directory.
 // - The names of the lost nodes and the time of the loss, as the operator states them.
-// - The tablets whose data the operator gives up.
+// - The tablets whose data the operator gives up, and the keyspaces that may be torn.
 //
 // ## Outputs
 //
@@ -31,6 +31,8 @@
 // - A tablet continues from the whole copy with the highest term, then the highest index. A witness
 //   counts only if its log continues a copy with data. The chosen copy has every entry that another
 //   whole copy with data knows to be committed (Docs/Design/Recovery.md).
+// - A transaction over tablets stays whole, or is lost as a whole. Otherwise the plan names its
+//   keyspace, which needs the operator's consent. For this, the plan may cut the chosen log.
 // - The directory keeps the nodes, keyspaces and tablets of the newest copy that a survivor saved.
 // - The time window contains every lost acknowledged write. This assumes that the stated time of
 //   the loss is right, and that clocks differ by at most 500 ms (Rule S2).
@@ -44,5 +46,6 @@
 //
 // - `RecoveryPlan.swift`: the content of a plan.
 // - `RecoveryPlan+Making.swift`: the choice of the copy and of the new voters.
+// - `TransactionReview.swift`: the cuts and commits that keep transactions whole.
 // - `FolderRecovery.swift`: the steps on a folder, and the effect of a crash in each step.
 // - `SurvivorFolder+Reading.swift`: how damage in a log or store becomes a verdict.

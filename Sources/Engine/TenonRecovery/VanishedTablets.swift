@@ -8,7 +8,7 @@ import TenonWire
 /// same keyspace, so all tablets of this keyspace count.
 struct VanishedTablets {
     private let known: Set<TabletID>
-    private var keyspaces: [TabletID: KeyspaceID] = [:]
+    private let names: KeyspaceNames
     /// The version up to which a keyspace keeps the writes of such tablets; nil for all versions.
     private var keptThrough: [KeyspaceID: Timestamp] = [:]
 
@@ -18,17 +18,14 @@ struct VanishedTablets {
         _ directory: Directory, lackingMerges: [TabletID]
     ) {
         known = Set(tablets)
-        for copy in reports.flatMap(\.tablets) where copy.verdict.isWhole {
-            keyspaces[copy.tablet] = copy.keyspace
-        }
-        for tablet in directory.tablets { keyspaces[tablet.id] = tablet.keyspace }
+        names = KeyspaceNames(reports)
         // A split before a commit is in every later directory, and in every later copy.
         let listed = directory.version.earlier(by: RecoveryPlan.clockMargin)
         let recovered = Dictionary(
             plan.tablets.map { ($0.tablet, $0.lossStart) }, uniquingKeysWith: min)
         let emptied = Set(plan.abandoned + lackingMerges)
         for id in tablets {
-            guard let keyspace = keyspaces[id],
+            guard let keyspace = names.keyspace(of: id),
                 let through = emptied.contains(id)
                     ? Timestamp.zero : recovered[id].map({ max($0, listed) })
             else { continue }
@@ -38,9 +35,13 @@ struct VanishedTablets {
 
     /// Whether the participant `id` has vanished, and its part of `commit` survives.
     func keeps(_ commit: SurvivorTransactions.Commit, in id: TabletID) -> Bool {
-        guard !known.contains(id), !isPlanted(.mergedTabletCountsAsLost),
-            let keyspace = commit.tablets.compactMap({ keyspaces[$0] }).first
-        else { return false }
-        return commit.version <= keptThrough[keyspace] ?? .newest
+        guard let keyspace = commit.tablets.compactMap(names.keyspace).first else { return false }
+        return keeps(commit.version, in: id, of: keyspace)
+    }
+
+    /// Whether the tablet `id` has vanished, and its writes up to `version` survive.
+    func keeps(_ version: Timestamp, in id: TabletID, of keyspace: KeyspaceID) -> Bool {
+        !known.contains(id) && !isPlanted(.mergedTabletCountsAsLost)
+            && version <= keptThrough[keyspace] ?? .newest
     }
 }

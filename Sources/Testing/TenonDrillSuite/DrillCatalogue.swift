@@ -28,6 +28,8 @@ package struct DrillPlan: Sendable {
     /// Whether acknowledged writes may be lost, within the time window that the operator is told
     /// before the recovery.
     var mayLose = false
+    /// Whether money moves between tablets during the fault, and must keep its sum.
+    var movesMoney = false
     /// Whether each round must show that leadership left the lost home, and returned without a
     /// command.
     var followsWayHome = false
@@ -242,7 +244,7 @@ package struct DrillPlan: Sendable {
         name: "majority-loss",
         summary: "destroy three of five nodes, then recover the others by command",
         injections: [.loseMajority], gapBoundSeconds: 300, nodes: 5, mayLose: true,
-        control: "epochFenceOff")
+        movesMoney: true, control: "recoveryTearsTransactions")
 
     /// Like ``majorityLoss``, but no write may be lost. The smaller city has every write that the
     /// larger city acknowledged (Rule C6).

@@ -82,11 +82,7 @@ extension DrillFault {
         let before = cluster
         let names = nodes.map(\.name)
         let survivors = before.layout.nodes.filter { !nodes.contains($0) }
-        try await order(
-            nodes.flatMap { node in survivors.map { Cut(from: node, to: $0) } })
-        try await Task.sleep(for: DrillFault.unheardTime)
-        try await end(nodes)
-        let lostAt = DrillClock.now
+        let lostAt = try await destroy(nodes, unheardBy: survivors)
         for node in nodes {
             try LocalFile.move(before.dataPath(of: node), to: kept(node, of: before))
         }
@@ -111,6 +107,10 @@ extension DrillFault {
             "\(names.joined(separator: ", ")) destroyed; the command took "
             + "\(recoveredAt.since(commandAt).seconds) s; of the loaded tablets may be lost: "
             + "\((lossStart ?? .zero).windowStart) to \(recovery.lossEnd.text)"
+        if let sum = try await session.transfers?.sum(), sum != 0 {
+            seen.problems.append(
+                "transfers are torn: the sum of all accounts has changed by \(sum)")
+        }
         seen.problems += try await comeBack(nodes, of: before)
         seen.endedAt = recoveredAt
         for node in nodes { session.change(to: try await cluster.addNode(inPlaceOf: node).cluster) }
@@ -118,13 +118,41 @@ extension DrillFault {
         return seen
     }
 
+    /// Ends the nodes during the transfers, if the drill has any. Returns the time of their end.
+    private func destroy(_ nodes: [LocalCluster.Node], unheardBy survivors: [LocalCluster.Node])
+        async throws -> Instant
+    {
+        guard let transfers = session.transfers else {
+            return try await end(inTurn: [nodes], unheardBy: survivors)
+        }
+        // The survivors miss the parts of transfers that the first node leads, and get the others.
+        let groups = [Array(nodes.prefix(1)), Array(nodes.dropFirst())]
+        return try await transfers.run(seed: seed) {
+            try await end(inTurn: groups, unheardBy: survivors)
+        }
+    }
+
+    /// Cuts one group after the other off from the survivors, and then ends all groups at once.
+    private func end(inTurn groups: [[LocalCluster.Node]], unheardBy survivors: [LocalCluster.Node])
+        async throws -> Instant
+    {
+        for group in groups {
+            try await order(group.flatMap { node in survivors.map { Cut(from: node, to: $0) } })
+            try await Task.sleep(for: DrillFault.unheardTime / groups.count)
+        }
+        try await end(groups.flatMap(\.self))
+        return DrillClock.now
+    }
+
     /// Returns a plan that needs no confirmation. Its period of possible losses ends now.
     private func recoveryPlan(from reports: [SurvivorReport], lost names: [String]) async throws
         -> RecoveryPlan
     {
+        if session.transfers != nil { NegativeControl.plantInThisProcess() }
         var generator = SystemRandomNumberGenerator()
         let plan = try RecoveryPlan.make(
             from: reports, lost: names, lostAt: .now, using: &generator)
+        try plan.requireWholeTransactions(KeyspaceNames(reports))
         guard let node = await plan.lostNodeThatAnswers() else { return plan }
         throw ClusterError.badSetting(
             "\(node.name) is lost, but a process answers at its address \(node.address)")

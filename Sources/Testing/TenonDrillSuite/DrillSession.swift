@@ -14,6 +14,8 @@ struct DrillSession: Sendable {
     let homes: DrillHomes
     /// The bank workloads that run beside the load; nil if there are none.
     let business: BusinessSuite?
+    /// The accounts whose sum a recovery must keep; nil if the drill has none.
+    var transfers: TabletTransfers?
 
     /// The loaded tablets.
     var tablets: [TabletID] { homes.tablets }
@@ -69,13 +71,17 @@ struct DrillSession: Sendable {
             try await business?.prepare()
             let members = Locked(cluster)
             let probe = ClusterProbe(client: clients[0]) { members.withLock { $0.numbers } }
-            let result = try await body(
-                DrillSession(
-                    members: members, load: load, probe: probe, proxies: proxies, homes: homes,
-                    business: business))
+            var session = DrillSession(
+                members: members, load: load, probe: probe, proxies: proxies, homes: homes,
+                business: business)
+            if plan.movesMoney {
+                session.transfers = try await .init(run: run, nodes: cluster.numbers, clients[0])
+            }
+            let result = try await body(session)
             if runner.runningCluster != nil {
                 do {
                     try await homes.removeLoad(of: run, clients[0])
+                    try await session.transfers?.remove()
                 } catch {
                     runner.warn("the keys of the drill are still in the cluster: \(error)")
                 }

@@ -22,6 +22,14 @@ package enum NegativeControl {
     /// Plants a fault in every node that this process starts from now on.
     package static func plant(_ fault: String) { _ = unsafe setenv(variable, fault, 1) }
 
+    /// Gives this process the fault of its nodes, for a rule that a command keeps, not a node.
+    static func plantInThisProcess() {
+        #if PLANTED_FAULTS
+            guard let name = unsafe getenv(variable) else { return }
+            unsafe plantedFault = PlantedFault(name: String(cString: name))
+        #endif
+    }
+
     /// Returns the path of a script in `folder` that runs `program` without the planted fault.
     package static func sparing(_ program: String, in folder: String) throws -> String {
         let (script, link) = (folder + "/spared", folder + "/spared-program")

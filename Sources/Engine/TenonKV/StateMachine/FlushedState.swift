@@ -6,7 +6,7 @@ internal import TenonStore
 ///     format 2 · flags 2 · tablet 8 · last version 8 · history floor 8 · session floor 8
 ///     · log digest 8 · configuration length 4 · configuration (opaque here)
 ///     · generation 8 · lower · (flag 1, upper) · (flag 1, last split) · rules floor 8 if flagged
-///     · state of merges if flagged
+///     · state of merges if flagged · forgotten commits if flagged
 ///
 /// Format 1 ends after the configuration. A tablet with such a record has the key range with which
 /// it was created.
@@ -26,6 +26,8 @@ struct FlushedState {
     var merge = MergeState()
     /// Whether the replica knows that each expiry has its ``LifetimeRow`` (Rule S12).
     var isAdopted = false
+    /// Nil below logic version 7.
+    var forgotten: ForgottenCommits?
     var logDigest: Digest
     /// The Raft group's membership. The state machine does not interpret these bytes.
     var configuration: Bytes
@@ -39,7 +41,9 @@ struct FlushedState {
     private static let mergeFlag: UInt16 = 0x100
     /// The flag for ``isAdopted``, which needs logic version 5.
     private static let adoptedFlag: UInt16 = 0x200
-    private static let knownFlags = rulesFloorFlag | mergeFlag | adoptedFlag
+    /// The flag of a record with ``forgotten``.
+    private static let forgottenFlag: UInt16 = 0x800
+    private static let knownFlags = rulesFloorFlag | mergeFlag | adoptedFlag | forgottenFlag
 
     func encoded() -> Bytes {
         var writer = ByteWriter(capacity: 96 + configuration.count)
@@ -47,7 +51,8 @@ struct FlushedState {
         writer.uint16(
             (rulesFloor > .zero ? FlushedState.rulesFloorFlag : 0)
                 | (merge.isUsed ? FlushedState.mergeFlag : 0)
-                | (isAdopted ? FlushedState.adoptedFlag : 0))
+                | (isAdopted ? FlushedState.adoptedFlag : 0)
+                | (forgotten != nil ? FlushedState.forgottenFlag : 0))
         writer.identifier(tablet)
         writer.identifier(lastVersion)
         writer.identifier(historyFloor)
@@ -57,6 +62,7 @@ struct FlushedState {
         extent?.encode(to: &writer)
         if rulesFloor > .zero { writer.identifier(rulesFloor) }
         if merge.isUsed { merge.encode(to: &writer) }
+        forgotten?.encode(to: &writer)
         return Bytes(writer.take())
     }
 
@@ -68,6 +74,7 @@ struct FlushedState {
         rulesFloor = state.rulesFloor
         merge = state.merge
         isAdopted = state.expiries.isAdopted(under: state.logic)
+        forgotten = state.transactions.forgottenToStore(under: state.logic)
         logDigest = state.logDigest
         self.configuration = configuration
         extent = Extent(
@@ -100,6 +107,9 @@ struct FlushedState {
             rulesFloor = try reader.identifier(Timestamp.self)
         }
         if flags & FlushedState.mergeFlag != 0 { merge = try MergeState(from: &reader) }
+        if flags & FlushedState.forgottenFlag != 0 {
+            forgotten = try ForgottenCommits(from: &reader)
+        }
         try reader.finish()
     }
 }

@@ -75,6 +75,7 @@ extension StateMachine {
             rulesFloor = flushed.rulesFloor
             merge = flushed.merge
             expiries.wasAdopted = flushed.isAdopted
+            transactions.restore(flushed.forgotten, flushedAt: lastVersion)
             logDigest = flushed.logDigest
             if let extent = flushed.extent {
                 bounds = extent.bounds

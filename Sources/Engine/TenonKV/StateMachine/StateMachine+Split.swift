@@ -29,6 +29,11 @@ extension StateMachine {
         var state = FlushedState(self, configuration: configuration)
         state.tablet = split.newTablet
         if isPlanted(.newTabletWithoutFloor) { state.rulesFloor = .zero }
+        // The new tablet remembers no commit, and has parts of this tablet's own transactions.
+        for slot in transactions.commits.slots {
+            state.forgotten?.note(transactions.commits[slot], in: tablet)
+        }
+        state.forgotten?.note(lastVersion, with: tablet)
         state.logDigest = newTabletDigest(of: split)
         state.extent = FlushedState.Extent(
             bounds: KeyInterval(lower: split.at, upper: bounds.upper),

@@ -26,6 +26,9 @@ struct TransactionTable {
     private(set) var open = SlotTable<TransactionID, OpenTransaction>()
     private(set) var commits = SlotTable<TransactionID, Commit>()
     private(set) var locks = LockTable()
+    private(set) var forgotten = ForgottenCommits()
+    /// Whether a flush record has had ``forgotten``, which proves logic version 7.
+    private var hasStoredForgotten = false
     private var openBytes = 0
     /// The transactions whose rows in the store the next flush replaces or deletes.
     private var outdated: Set<TransactionID> = []
@@ -105,8 +108,19 @@ struct TransactionTable {
 
     mutating func forget(_ id: TransactionID) {
         guard let slot = commits.slot(of: id) else { return }
-        commits.remove(at: slot)
+        forgotten.note(commits.remove(at: slot), in: tablet)
         noteChange(of: id)
+    }
+
+    /// Returns the forgotten commits for a flush record; nil below logic version 7.
+    func forgottenToStore(under logic: LogicVersion) -> ForgottenCommits? {
+        hasStoredForgotten || logic >= .safeDefaults ? forgotten : nil
+    }
+
+    /// Takes the forgotten commits of a flush record. An older record tells nothing about them.
+    mutating func restore(_ stored: ForgottenCommits?, flushedAt version: Timestamp) {
+        forgotten = stored ?? ForgottenCommits(floor: version)
+        hasStoredForgotten = stored != nil
     }
 
     /// Most transactions are gone before the next flush, and never get a row.
@@ -217,5 +231,14 @@ struct TransactionTable {
         add(transaction, since: .zero)
         try locks.sums.restoreAmounts(of: shares, from: &amounts)
         try amounts.finish()
+    }
+}
+
+extension ForgottenCommits {
+    /// Notes a commit of `tablet` with all its other participants.
+    mutating func note(_ commit: TransactionTable.Commit, in tablet: TabletID) {
+        for other in commit.header.participants where other.tablet != tablet {
+            note(commit.decision.version, with: other.tablet)
+        }
     }
 }

@@ -55,6 +55,8 @@ package struct LogQueue: ~Copyable {
     /// The last durable batch on which a promise may depend (Rule I2). A later seal does not count,
     /// so its loss ends no node.
     package private(set) var promisedPosition: UInt64
+    /// The time at which entries last became durable; nil before the first.
+    package private(set) var lastEntriesAt: Instant?
     /// Whether the log contains records of any replica, or is about to.
     package private(set) var hasRecords: Bool
     /// Tablets in whose logs this process found damage on the disk.
@@ -155,6 +157,7 @@ package struct LogQueue: ~Copyable {
         case .some(let failure): return .failed(failure)
         }
         if !written.isEmpty { promisedPosition = status.lastBatch }
+        if written.entryBytes > 0 { lastEntriesAt = now }
         let hadNoSpace = isFull
         noteSpace(after: written)
         precondition(

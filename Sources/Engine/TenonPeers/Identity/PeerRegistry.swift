@@ -19,6 +19,8 @@ package import TenonWire
 package struct PeerRegistry: Sendable {
     /// Time after which the node writes a changed log position of a peer to its own log.
     static let rememberEvery = TimeSpan.seconds(60)
+    /// The same time while this node writes entries, which an old image of the peer would lack.
+    static let rememberBusyEvery = TimeSpan.seconds(1)
     /// Number of the peer's new log batches after which the node writes the position earlier. A
     /// batch has at least 4 KiB, so these batches have at least 64 MiB.
     static let rememberPositions: UInt64 = 16_384
@@ -41,6 +43,7 @@ package struct PeerRegistry: Sendable {
     private var hellos: [NodeID: PeerHello] = [:]
     /// The peers whose last hello an objection has refuted.
     private var refuted: Set<NodeID> = []
+    private var nextBusyWrite = Instant.zero
 
     /// The metadata key of a memory is the node's number. An objection has this bit in addition.
     package static let objectionBit: UInt64 = 1 << 32
@@ -197,6 +200,16 @@ package struct PeerRegistry: Sendable {
         else { return nil }
         records[node]?.writtenPosition = record.memory.position
         return record.memory
+    }
+
+    /// Returns the nodes whose positions the caller writes now, in one batch.
+    ///
+    /// A peer reports the position of an entry a little later, so two writes follow the last entry.
+    /// These writes move positions too, so they must cause no further ones.
+    mutating func takeDueNodes(lastEntriesAt: Instant?, now: Instant) -> [NodeID] {
+        guard now >= nextBusyWrite, let lastEntriesAt else { return [] }
+        nextBusyWrite = now + PeerRegistry.rememberBusyEvery
+        return now < lastEntriesAt + PeerRegistry.rememberBusyEvery * 2 ? members : []
     }
 
     /// Notes a log position that a peer has reported as durable. Returns the memory to write to the

@@ -70,6 +70,18 @@ package struct StoppedReplica {
         machine = tablet.machine
     }
 
+    /// Applies the next entry to ``machine``, only in memory. Blocks the thread.
+    package func apply(_ entry: Entry) throws {
+        let reads = ReadSet(KeyRead.all(of: entry))
+        while true {
+            switch try machine.apply(entry, reads: reads) {
+            case .done: return
+            case .needs(let missing): reads.add(try missing.run())
+            case .more: continue
+            }
+        }
+    }
+
     /// Returns the file and its problem if the initializer has failed for lack of a key or a cipher.
     package static func keyProblem(in error: any Error) -> (file: String, problem: KeyError)? {
         guard case StoreError.key(let file, let problem) = error else { return nil }

@@ -16,7 +16,8 @@ struct RecoverCommand: AsyncParsableCommand {
         discussion: """
             Each tablet without a majority continues from its most advanced surviving copy. \
             Acknowledged writes may be missing: the plan states the time window, but nobody can \
-            count them.
+            count them. Transactions are lost only as a whole. If the plan cannot prove this for a \
+            keyspace, the recovery needs --accept-torn with its name.
 
             Use this command only if the lost nodes are destroyed or disconnected for ever. If they \
             still run somewhere, they may keep accepting writes, which this command cannot prevent. \
@@ -72,6 +73,14 @@ struct LossOptions: ParsableArguments {
     @Option(help: "Give up the data of tablets without a surviving copy: 7,9")
     var abandon: String?
 
+    @Option(
+        help: "Keep every surviving write of these keyspaces, even half a transaction: bank,cards")
+    var acceptTorn: String?
+
+    var acceptedKeyspaces: Set<String> {
+        Set((acceptTorn ?? "").split(separator: ",").map(String.init))
+    }
+
     var names: [String] { lost.split(separator: ",").map(String.init) }
 
     /// Returns the latest time of the loss: `--lost-at`, or the current time.
@@ -107,7 +116,7 @@ struct LossOptions: ParsableArguments {
         var generator = SystemRandomNumberGenerator()
         let plan = try RecoveryPlan.make(
             from: reports, lost: names, lostAt: try timeOfLoss(), abandoned: try abandoned(),
-            using: &generator)
+            acceptingTorn: acceptedKeyspaces, using: &generator)
         let copies = plan.tablets.flatMap { lost in reports.compactMap { $0.tablet(lost.tablet) } }
         if let newest = copies.filter(\.verdict.isWhole).map(\.committedVersion).max(), let lostAt,
             newest.wallTime.milliseconds > plan.lossEnd.milliseconds

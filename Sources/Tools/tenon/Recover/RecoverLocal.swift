@@ -34,12 +34,7 @@ struct RecoverLocal: AsyncParsableCommand {
         try await reportingRecoveryErrors {
             let cluster = try LocalCluster.open(directory: folder.directory)
             guard let confirm, !consent.dryRun else {
-                let reports = try cluster.survivorReports(lost: loss.names)
-                let plan = try await plan(for: cluster, reports)
-                print(json ? plan.json.text : plan.text(KeyspaceNames(reports)))
-                if consent.dryRun { try requireConsent(to: plan, in: cluster) }
-                if !json { print("\nTo apply the plan, add: --confirm '\(plan.confirmation)'") }
-                return
+                return try await show(cluster)
             }
             let (recovered, plan) = try await recover(cluster, confirm)
             print(json ? plan.json.text : plan.text)
@@ -48,6 +43,19 @@ struct RecoverLocal: AsyncParsableCommand {
                 print("\nrecovered. Running nodes: \(names). Add nodes with `tenon cluster add`.")
             }
         }
+    }
+
+    /// Prints the plan, and the options that apply it.
+    private func show(_ cluster: LocalCluster) async throws {
+        let reports = try cluster.survivorReports(lost: loss.names)
+        let plan = try await plan(for: cluster, reports)
+        let keyspaces = KeyspaceNames(reports)
+        let torn = plan.tornKeyspaces(keyspaces)
+        let isAccepted = loss.acceptedKeyspaces.isSuperset(of: torn)
+        print(json ? (isAccepted ? plan.json : plan.jsonWithoutRecord).text : plan.text(keyspaces))
+        if consent.dryRun { try requireConsent(to: plan, reports, in: cluster) }
+        let option = isAccepted ? "" : "--accept-torn \(torn.joined(separator: ",")) "
+        if !json { print("\nTo apply the plan, add: \(option)--confirm '\(plan.confirmation)'") }
     }
 
     /// Recovers the cluster if `confirm` is the confirmation of the plan.
@@ -64,7 +72,7 @@ struct RecoverLocal: AsyncParsableCommand {
                     throw InputError(
                         "nothing was changed: confirm with --confirm '\(plan.confirmation)'")
                 }
-                try requireConsent(to: plan, in: cluster)
+                try requireConsent(to: plan, reports, in: cluster)
                 hasBegun = true
                 return plan
             }
@@ -73,7 +81,10 @@ struct RecoverLocal: AsyncParsableCommand {
         }
     }
 
-    private func requireConsent(to plan: RecoveryPlan, in cluster: LocalCluster) throws {
+    private func requireConsent(
+        to plan: RecoveryPlan, _ reports: [SurvivorReport], in cluster: LocalCluster
+    ) throws {
+        try plan.requireWholeTransactions(KeyspaceNames(reports), accepting: loss.acceptedKeyspaces)
         let survivors = cluster.layout.nodes.filter { !loss.names.contains($0.name) }
         try consent.require(
             plan, on: survivors.map { (cluster.dataPath(of: $0), cluster.certificates(of: $0)) },

@@ -32,8 +32,16 @@ struct RecoverPlan: AsyncParsableCommand {
         try await reportingRecoveryErrors {
             let reports = try reports.flatMap(RecoveryFile.reports)
             let plan = try await loss.plan(reports)
+            let keyspaces = KeyspaceNames(reports)
+            let shown = json ? plan.json.text : plan.text(keyspaces)
+            do {
+                try plan.requireWholeTransactions(keyspaces, accepting: loss.acceptedKeyspaces)
+            } catch {
+                print(json ? plan.jsonWithoutRecord.text : shown)
+                throw error
+            }
             if let out { try RecoveryFile.write(plan, to: out) }
-            print(json ? plan.json.text : plan.text(KeyspaceNames(reports)))
+            print(shown)
             if !json {
                 print(
                     "",

@@ -78,7 +78,7 @@ extension RecoveryPlan {
                     + "survivors. When `tenon tablet list` shows the tablet, run the recovery once "
                     + "more.")
         }
-        lines += unlistedLines + tornLines
+        lines += unlistedLines + cutLines + tornLines
         if !unchecked.isEmpty {
             lines.append(
                 "POSSIBLY TORN: tablet \(numbers(unchecked)) may keep parts of transactions that "
@@ -124,6 +124,15 @@ extension RecoveryPlan {
         return [
             "KEEP THE FOLDERS of \(names): a survivor that joined within the window of tablet 1 "
                 + "can end as removed, although it has the last copy of a tablet."
+        ]
+    }
+
+    private var cutLines: [String] {
+        let cut = tablets.filter(\.isCut).map { "\($0.tablet)" }
+        guard !cut.isEmpty else { return [] }
+        return [
+            "CUT: tablet \(cut.joined(separator: ", ")) will lose its newest entries, because other "
+                + "tablets lack their parts of these transactions. The table includes this loss."
         ]
     }
 
@@ -180,7 +189,12 @@ extension RecoveryPlan {
         survivors.first { $0.id == node }?.name ?? "node \(node)"
     }
 
-    var json: JSON {
+    var json: JSON { json(record: .string(Base64.encode(Bytes(encoded())))) }
+
+    /// The description of a plan that lacks a consent, and that no command can apply.
+    var jsonWithoutRecord: JSON { json(record: .null) }
+
+    private func json(record: JSON) -> JSON {
         let names = { (nodes: [Node]) in JSON.array(nodes.map { JSON.string($0.name) }) }
         return [
             "kind": "recovery plan", "cluster": .string("\(cluster)"),
@@ -193,7 +207,7 @@ extension RecoveryPlan {
             "newTablets": .array(newTablets.map { JSON.integer($0.rawValue) }),
             "possiblyTorn": .array(unchecked.map { JSON.integer($0.rawValue) }),
             "torn": .array(torn.map(\.json)), "confirmation": .string(confirmation),
-            "record": .string(Base64.encode(Bytes(encoded()))),
+            "record": record,
         ]
     }
 
@@ -209,7 +223,8 @@ extension RecoveryPlan {
             "lossEnd": .string(lossEnd.text),
             "lastWriteAt": .string(tablet.lastVersion.text),
             "completeUnlessLifted": .bool(complete.contains(tablet.tablet)),
-            "outdated": .bool(tablet.isOutdated),
+            "outdated": .bool(tablet.isOutdated), "cut": .bool(tablet.isCut),
+            "finishedTransactions": .integer(tablet.finishedCount),
             "copies": .array(tablet.copies.map { json(of: $0) }),
         ]
     }

@@ -17,7 +17,8 @@ extension TabletCommand {
 
                 An open transaction with this tablet commits if a surviving tablet has its commit. \
                 Otherwise it aborts, even if its client was told of a commit. Its writes in this \
-                tablet are lost in both cases, so check the rules that span tablets.
+                tablet are lost in both cases, which you have accepted with `tenon recover \
+                --accept-torn`. So check the rules that span tablets.
                 """,
             example: "tenon tablet abandon 7 --yes")
 

@@ -1,0 +1,48 @@
+package import TenonCore
+import TenonWire
+
+/// The keyspaces of the tablets in a recovery. The record of a plan has only numbers of tablets.
+package struct KeyspaceNames {
+    private var keyspaces: [TabletID: KeyspaceID] = [:]
+    private var names: [KeyspaceID: String] = [:]
+
+    package init(_ reports: [SurvivorReport]) {
+        for copy in reports.flatMap(\.tablets)
+        where copy.verdict.isWhole || keyspaces[copy.tablet] == nil {
+            keyspaces[copy.tablet] = copy.keyspace
+        }
+        for directory in reports.map(\.directory).sorted(by: { $0.version < $1.version }) {
+            for keyspace in directory.keyspaces { names[keyspace.id] = keyspace.name }
+            for tablet in directory.tablets { keyspaces[tablet.id] = tablet.keyspace }
+        }
+        for copy in reports.flatMap(\.tablets) {
+            for split in copy.splits { keyspaces[split.newTablet] = copy.keyspace }
+        }
+        names[.directory] = "(directory)"
+        names[.audit] = "(audit)"
+    }
+
+    /// The name of a tablet's keyspace; nil if no report has the tablet.
+    package subscript(tablet: TabletID) -> String? { keyspace(of: tablet).map(name) }
+
+    func keyspace(of tablet: TabletID) -> KeyspaceID? { keyspaces[tablet] }
+
+    /// Returns the name of a keyspace, or its number if no survivor knows the name.
+    func name(of keyspace: KeyspaceID) -> String { names[keyspace] ?? "\(keyspace.rawValue)" }
+}
+
+extension RecoveryPlan {
+    /// Returns the sorted names of the keyspaces that may serve a part of a transaction.
+    package func tornKeyspaces(_ names: KeyspaceNames) -> [String] {
+        let tablets = Set(torn.flatMap { $0.keeping + $0.losing } + unchecked)
+        return Set(tablets.compactMap { names[$0] }).sorted()
+    }
+
+    /// Checks that no keyspace but the `accepted` ones may serve a part of a transaction.
+    package func requireWholeTransactions(
+        _ names: KeyspaceNames, accepting accepted: Set<String> = []
+    ) throws(RecoveryError) {
+        let torn = tornKeyspaces(names)
+        guard accepted.isSuperset(of: torn) else { throw .tornTransactions(keyspaces: torn) }
+    }
+}
