@@ -231,7 +231,7 @@ def run_load(load: str, scale: int, history: int, options: argparse.Namespace) -
     with running_cluster(options.dir, *settings) as cluster:
         command = (
             f"bench --json --workload {load} --clients 8 --value-size 1000 --timeout 120s "
-            f"--keys {size * scale // 1000} --history {history} --rest {retention + options.rest}"
+            f"--keys {size * scale // 1000} --history {history} --rest {retention + options.rest}s"
         )
         report = json.loads(cluster.tenon(*command.split()))
         files = max(file_bytes(cluster, node) for node in NODES)

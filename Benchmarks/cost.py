@@ -159,7 +159,8 @@ class Callgrind:
         control = self.work / "control"
         control.write_bytes(struct.pack("4q", time.monotonic_ns(), time.time_ns(), 0, 0))
         for name, command in zip(NODES, commands, strict=True):
-            words = [*command, "--memtable-bytes", "32MiB", "--cache-bytes", CACHE]
+            words = [*command, "--cache-bytes", CACHE]
+            words[words.index("--memtable-bytes") + 1] = "32MiB"
             # With stopped clocks, the pause of a spare follower would never end.
             words.append("--replicate-at-once")
             with (self.folder / name / "log").open("a") as log:

@@ -180,7 +180,7 @@ class Generated(Operator):
         expect([s["metadata"].get("annotations") for s in secrets], [None] * 9, "the annotations")
         self.render(3, "--out other")
         refusals = self.kubectl_apply("other", status=1)
-        expect(refusals.count("field is immutable"), 6, f"{refusals}\nthe refused secrets")
+        expect(refusals.count("field is immutable"), 7, f"{refusals}\nthe refused secrets and ban")
         expect("updates to statefulset spec" in refusals, True, f"{refusals}\nthe refused set")
         expect(self.kubernetes.get("secrets")["items"], secrets, "the secrets")
         self.kubernetes.get("configmap", "tenon-founded")
@@ -352,8 +352,10 @@ def released(operator: Operator) -> None:
     operator.shell(f"tenon cert ca && tenon cert node --cluster {founders}")
     for node in "tenon-0", "tenon-1", "tenon-2":
         operator.shell(f"kubectl create secret generic {node} --from-file tenon-ca/{node}")
+    operator.shell("kubectl create configmap tenon-founding --from-literal wait=3s")
     operator.shell(f"kubectl apply -f {ROOT}/deploy/kubernetes/tenon.yaml")
     operator.await_pods(3)
+    operator.shell("kubectl delete configmap tenon-founding")
     operator.kubernetes.environment.update(
         TENON_ENDPOINTS="127.0.0.1:7501", TENON_CERTS=f"{operator.folder}/tenon-ca/admin")
     with operator.forwarding():

@@ -79,7 +79,10 @@ final class DeployTests {
         try await awaitNodes("h1", "h2", "h3", as: "admin")
         try await apply()
         #expect(try await apply().commands == [])
-        #expect(await tenon("key status", as: "keys").contains("100 % encrypted"))
+        #expect(
+            await Eventually.holds {
+                await tenon("key status", as: "keys").contains("100 % encrypted")
+            })
         #expect(
             await tenon(
                 "key recovery show --check '\(folder)/recovery.key'; echo exit $?", as: "keys"

@@ -11,15 +11,44 @@ struct EncryptedRestoreTests {
     /// A value that the log, the tables and backups compress.
     private var longValue: String { String(repeating: canary, count: 400) }
 
+    private var masterKey: String { "master-key=file:\(folder)/master.key" }
+
     /// Runs a cluster whose master key is lost afterwards.
-    private func withCluster(_ body: (TestCluster) async throws -> Void) async throws {
+    private func withCluster(options: [String], _ body: (TestCluster) async throws -> Void)
+        async throws
+    {
         let (path, key) = (folder + "/master.key", (0..<32).map { _ in UInt8.random(in: 0...255) })
         try #require(
             FileManager.default.createFile(
                 atPath: path, contents: Data(key).base64EncodedData(),
                 attributes: [.posixPermissions: 0o600]))
-        try await TestCluster.with(nodes: 1, options: ["master-key=file:" + path], body)
+        try await TestCluster.with(nodes: 1, options: options, body)
         try FileManager.default.removeItem(atPath: path)
+    }
+
+    /// Restarts a plain cluster with its master key, and encrypts it.
+    private func encrypt(_ cluster: TestCluster) async throws {
+        try await cluster.cluster("stop")
+        try await cluster.cluster("start", "--serve-option", masterKey)
+        #expect(try await cluster.comesToShow("the master key is unused", "status"))
+        try await cluster.succeed("key", "enable")
+    }
+
+    @Test func `founders with a master key never store a plain value`() async throws {
+        try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        try await withCluster(options: [masterKey]) { cluster in
+            try await cluster.succeed("put", canary, canary)
+            #expect(try files(with: canary, in: cluster.data(of: "n1")) == [])
+            try await cluster.succeed("keyspace", "compact", "default")
+            try await cluster.succeed("key", "export", "--out", folder + "/keys")
+            try await cluster.succeed("backup", "run", "--to", folder + "/backup", "--once")
+            try await cluster.restart("n1")
+            #expect(try await cluster.succeed("get", canary) == canary + "\n")
+            for root in [folder + "/backup", cluster.data(of: "n1")] {
+                #expect(try files(with: canary, in: root) == [])
+            }
+        }
     }
 
     /// Returns the files that show `text`, as they are or after decompression.
@@ -42,7 +71,7 @@ struct EncryptedRestoreTests {
         defer { try? FileManager.default.removeItem(atPath: folder) }
         let (plain, backup, keys) = (folder + "/plain", folder + "/backup", folder + "/backup.keys")
         var content = ""
-        try await withCluster { old in
+        try await withCluster(options: []) { old in
             try await old.succeed("keyspace", "create", "cards")
             try await old.succeed("put", "--keyspace", "cards", canary, canary)
             try await old.succeed("put", "--keyspace", "cards", "long", longValue)
@@ -61,7 +90,7 @@ struct EncryptedRestoreTests {
                 #expect(try files(with: longValue, in: root, decompressing: false) == [])
                 #expect(try files(with: longValue, in: root) != [])
             }
-            try await old.succeed("key", "enable")
+            try await encrypt(old)
             try await old.succeed("put", "--keyspace", "cards", "later", longValue)
             try await old.succeed("key", "export", "--out", keys)
             #expect(
@@ -76,8 +105,7 @@ struct EncryptedRestoreTests {
             try FileManager.default.copyItem(
                 atPath: old.certificates + "/ca.pem", toPath: folder + "/ca.pem")
         }
-        try await withCluster { new in
-            try await new.succeed("key", "enable")
+        try await withCluster(options: [masterKey]) { new in
             #expect(try await new.failure("restore", "--from", backup).contains("give --keys"))
             try await new.succeed("backup", "verify", "--from", backup, "--keys", keys)
             try await new.succeed("restore", "--from", backup, "--keys", keys)

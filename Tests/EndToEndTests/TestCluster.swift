@@ -59,12 +59,13 @@ struct TestCluster: Sendable {
     private static func start(
         in folder: String, places: [String], tablets: Int, host: String, options: [String]
     ) async throws -> TestCluster {
+        let files = smallFiles.filter { file in !options.contains { $0.hasPrefix(file.0 + "=") } }
         let started = try await Binary.run(
             [
                 "cluster", "start", "--dir", folder, "--base-port", "0", "--tablets", "\(tablets)",
                 "--host", host, "--json", "--serve-option", "allow-volatile",
             ] + places
-                + (smallFiles.map { "\($0)=\($1)" } + options).flatMap { ["--serve-option", $0] })
+                + (files.map { "\($0)=\($1)" } + options).flatMap { ["--serve-option", $0] })
         try #require(started.exitCode == 0, "\(started.errors)")
         let answer = try JSONDecoder().decode(Started.self, from: Data(started.output.utf8))
         return TestCluster(
@@ -221,7 +222,7 @@ struct TestCluster: Sendable {
             [
                 "serve", "--name", node, "--data", data, "--listen", listen ?? endpoint(of: node),
                 "--cluster", list.joined(separator: ","), "--allow-volatile", "--node-certs",
-                "\(folder)/certs/\(node)",
+                "\(folder)/certs/\(node)", "--founding-wait", "3s",
             ] + files)
     }
 }

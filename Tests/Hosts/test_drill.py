@@ -25,7 +25,7 @@ class DrillTest(unittest.TestCase):
 
     def start(self, *options: object) -> subprocess.Popen[str]:
         (self.folder / "drill.log").unlink(missing_ok=True)
-        light = "--rate", 50, "--seconds", 1
+        light = ["--rate", 50] + ([] if "--seconds" in options else ["--seconds", 1])
         return self.hosts.spawn(EXAMPLE / "lose-city", "shanghai", *light, *options, log="drill")
 
     def output(self) -> str:

@@ -59,7 +59,11 @@ class Pods(unittest.TestCase):
                   "metadata.labels['topology.kubernetes.io/zone']": f"eu-west-1{'abc'[pod]}"}
         variables = {}
         for item in self.spec["env"]:
-            text = item.get("value") or fields[item["valueFrom"]["fieldRef"]["fieldPath"]]
+            source = item.get("valueFrom", {})
+            if "configMapKeyRef" in source:
+                text = {"wait": "3s"}[source["configMapKeyRef"]["key"]]
+            else:
+                text = item.get("value") or fields[source["fieldRef"]["fieldPath"]]
             variables[item["name"]] = re.sub(r"\$\((\w+)\)", lambda name: variables[name[1]], text)
         return variables
 

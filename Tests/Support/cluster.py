@@ -106,6 +106,11 @@ class Operator:
         return self.tenon("access", "token", "create", principal)
 
 
+def last_of_each(settings: Iterable[str]) -> list[str]:
+    """Returns the last KEY=VALUE of each key, because a command refuses two values."""
+    return list({setting.partition("=")[0]: setting for setting in settings}.values())
+
+
 class Cluster(Operator):
     """The nodes of `tenon cluster start`. A `folder` of the caller stays after `stop`."""
 
@@ -116,7 +121,7 @@ class Cluster(Operator):
         self.owns_folder = folder is None
         self.folder = (folder or Path(tempfile.mkdtemp(prefix="tenon-test-"))).resolve()
         try:
-            self.start(*(f"--serve-option={setting}" for setting in settings), *options)
+            self.start(*(f"--serve-option={each}" for each in last_of_each(settings)), *options)
         except BaseException:
             with contextlib.suppress(Failure):
                 self.stop()
@@ -184,7 +189,7 @@ class HTTPCluster(Cluster):
         eventually(lambda: all(map(self.is_ready, self.origins)))
 
     def tenon(self, *words: object) -> str:
-        if words[0] in self.PATIENT and words[:2] != ("drill", "run"):
+        if words[0] in self.PATIENT and words[:2] != ("drill", "run") and "--timeout" not in words:
             words += ("--timeout", f"{PATIENCE}s")
         return super().tenon(*words)
 

@@ -12,7 +12,7 @@ import subprocess
 from collections.abc import Sequence
 from typing import Any, Self
 
-from cluster import TENON, Operator
+from cluster import TENON, Operator, last_of_each
 from commands import PATIENCE, Failure, eventually
 from network import Network
 
@@ -46,7 +46,8 @@ class Hosts(Operator):
         self.folder = self.network.folder
         self.places = {f"n{number}": place.split("/") for number, place in enumerate(places, 1)}
         self.nodes: dict[str, subprocess.Popen[str]] = {}
-        self._serve = [program, "serve", *(f"--{setting}" for setting in (*SMALL_LOG, *settings))]
+        options = (f"--{setting}" for setting in last_of_each((*SMALL_LOG, *settings)))
+        self._serve = [program, "serve", *options]
         self._node_environment = self.environment | ({"TENON_PLANT": plant} if plant else {})
         try:
             self._deploy(desk_site)

@@ -50,8 +50,8 @@ import Testing
     }
 
     @Test(arguments: [
-        ("http://s3.test:9", "", "s3.test:9/bank/t/a"),
-        ("http://s3.test:9", "virtual", "bank.s3.test:9/t/a"),
+        ("https://s3.test:9", "", "s3.test:9/bank/t/a"),
+        ("https://s3.test:9", "virtual", "bank.s3.test:9/t/a"),
         ("", "", "bank.s3.us-east-1.amazonaws.com/t/a"),
         ("", "path", "s3.us-east-1.amazonaws.com/bank/t/a"),
     ])
@@ -61,6 +61,29 @@ import Testing
         ])
         let place = try S3Address(bucket: "bank", settings)
         #expect(place.origin.authority + place.path(of: "/t/a") == address)
+    }
+
+    @Test(arguments: [
+        ("http://s3.test", "", false), ("http://s3.test:9", "true", true),
+        ("http://127.0.0.1", "", true), ("http://[::1]:9", "", true),
+    ])
+    func `plain HTTP needs loopback or consent`(endpoint: String, consent: String, isUsed: Bool) {
+        let settings = S3Settings(environment: [
+            "AWS_ENDPOINT_URL": endpoint, "AWS_ALLOW_HTTP": consent,
+        ])
+        #expect(((try? S3Address(bucket: "bank", settings)) != nil) == isUsed)
+    }
+
+    @Test(arguments: [
+        ("s3://key:hidden@bank/t", ""), ("s3://bank/t", "https://key:hidden@s3.test"),
+    ])
+    func `a password in an address is refused, and not shown`(location: String, endpoint: String) {
+        let error = #expect(throws: BackupError.self) {
+            try S3Target(
+                location, environment: ["AWS_ENDPOINT_URL": endpoint],
+                over: ModelWeb { _, _ in .done })
+        }
+        #expect(error?.description.contains("hidden") == false)
     }
 
     @Test func `a store that refuses the path style gets the bucket in the host`() async throws {

@@ -249,14 +249,14 @@ struct CommandPartTests {
         if size >= 8 { #expect(!keys.isOurs(keys.value(4, sequence: 1), at: 3)) }
     }
 
-    @Test("Lengths of time are read with and without a unit, others refused")
+    @Test("Lengths of time are read with their unit, others refused")
     func times() {
         let known: [(String, Duration)] = [
-            ("500ms", .milliseconds(500)), ("5s", .seconds(5)), ("5", .seconds(5)),
+            ("500ms", .milliseconds(500)), ("5s", .seconds(5)),
             ("1.5s", .milliseconds(1_500)), ("2m", .seconds(120)), ("1h", .seconds(3_600)),
         ]
         for (text, duration) in known { #expect(TimeOption(argument: text)?.duration == duration) }
-        for text in ["", "0", "0s", "-1s", "s", "1w", "soon", "nans", "infs", "1e99h"] {
+        for text in ["", "0", "5", "0s", "-1s", "s", "1w", "soon", "nans", "infs", "1e99h"] {
             #expect(TimeOption(argument: text) == nil, "\(text)")
         }
         // A hundred years are above the bound, and must not become milliseconds.

@@ -97,6 +97,61 @@ final class DeploymentTests {
         (keyspace(#""home": "=elsewhere""#), "elsewhere"),
     ]
 
+    private static func addresses(_ one: String, _ other: String) -> String {
+        file([host(1).replacing("10.0.0.1", with: one), host(2).replacing("10.0.0.2", with: other)])
+    }
+
+    private static func places(_ one: String, _ other: String, _ rest: String = "") -> String {
+        let hosts = zip(1..., [one, other]).map { number, place in
+            let parts = place.components(separatedBy: "/")
+            return host(number).replacing("d\(number)", with: parts[1])
+                .replacing(#""a""#, with: #""\#(parts[0])""#)
+        }
+        return file(hosts, #""backup": false"# + rest)
+    }
+
+    private static func port(_ port: Int, _ more: String = "") -> String {
+        file([host(1, more)], #""backup": false, "port": \#(port), "gateway": {"hosts": "h1"}"#)
+    }
+
+    private static let conflicts: [(String, String)] = [
+        (addresses("db.example", "DB.example."), #""address" of host h2 is also that of h1"#),
+        (addresses("fd00::1", "FD00:0:0:0:0:0:0:1"), "is also that of h1"),
+        (addresses("10.0.0.1", "::ffff:a00:1"), "is also that of h1"),
+        (addresses("127.0.0.1", "10.0.0.2"), #""address" of host h1 is loopback"#),
+        (addresses("010.0.0.1", "10.0.0.2"), "leading zeros"),
+        (places("shanghai/sh1", "shangai/sh2"), #""city" of host h2 is shangai, but h1"#),
+        (places("shanghai/sh1", "pudong/sh1"), #""dc" of host h2 puts sh1 in pudong"#),
+        (places("a/sh1", "a/SH-1"), #""dc" of host h2 is SH-1, but h1 has sh1"#),
+        (port(2379), "on host h1, h1 and the gateway would both need port 2379"),
+        (port(2380, #", "nodes": 2"#), "h1-2 and the gateway's metrics"),
+        (port(8999), "the HTTPS of h1 and Prometheus"),
+        (file([host(1, #", "settings": {"tablets": 8}"#), host(2)]), #""tablets" of host h2"#),
+        (file([host(1)], #""backup": {"to": "s3://b/c", "endpoint": "http://s3:9"}"#), "no TLS"),
+        (file([host(1)], #""backup": {"to": "s3://b/c", "keep": "30"}"#), "a time such as 30d"),
+        (keyspace(#""retention": 30"#), "with its unit"),
+    ]
+
+    @Test(arguments: [
+        places("us-east-1/us-east-1a", "us-east-2/us-east-2a"), places("city-a/x", "city-b/y"),
+        places("a/room-a", "a/room-b"),
+        places(
+            "suzhou/dc1", "fuzhou/dc1",
+            #", "roundTrips": [{"between": ["fuzhou", "suzhou"], "milliseconds": 12}]"#),
+    ])
+    func `places of a series, and confirmed cities, may be alike`(text: String) async throws {
+        #expect(try await read(text).hosts.count == 2)
+    }
+
+    @Test(arguments: [("majority", "can lose the newest writes with "), ("city", "0 after")])
+    func `the layout and the RPO are stated`(rule: String, point: String) async throws {
+        let hosts = [Self.host(1), Self.host(2), Self.host(3).replacing(#""a""#, with: #""b""#)]
+        let deployment = try await read(
+            Self.file(hosts, #""backup": false, "keyspaces": [{"name": "k", "ack": "\#(rule)"}]"#))
+        #expect(deployment.layout.description.contains(/b +d3 +h3/))
+        #expect(try deployment.survival().recoveryPoints[0].hasPrefix("RPO of k: " + point))
+    }
+
     private static func persons(_ one: String, _ other: String) -> String {
         file(
             [host(1)],
@@ -109,7 +164,7 @@ final class DeploymentTests {
             #""backup": false, "keyspaces": [{"name": "k", \#(options)}]"#)
     }
 
-    @Test(arguments: mistakes)
+    @Test(arguments: mistakes + conflicts)
     func `a mistake names its place, and nothing is written`(text: String, words: String) async {
         #expect(await refusal(of: text).contains(words))
         #expect(!FileManager.default.fileExists(atPath: folder.path))
@@ -259,6 +314,7 @@ final class DeploymentTests {
         keyspace.lift = .first
         #expect(
             try await !plan(text, keyspace: keyspace).commands.contains(alter))
+        #expect(try await plan(text, keyspace: keyspace).lifted == ["k"])
     }
 
     @Test func `before a restore, the cluster is only encrypted`() async throws {

@@ -148,11 +148,13 @@ final class KubernetesTests {
     @Test func `the services and the ban of a new cluster follow the first answer`() async throws {
         let text = Self.file(Self.zones, #""backup": {"to": "s3://b/c"}, "gateway": {}"#)
         try await render(text)
-        #expect(try names("StatefulSet") == ["tenon"] && objects("ConfigMap").isEmpty)
+        #expect(try names("StatefulSet") == ["tenon"])
+        #expect(try objects("ConfigMap").map { $0["data"]?["founding-wait"] } == ["3s"])
         let before = try spec()
         try await found(text)
         #expect(try names("StatefulSet") == ["tenon", "tenon-backup", "tenon-gateway"])
         #expect(try objects("ConfigMap").map { $0["data"]?["founding-wait"] } == ["never"])
+        #expect(try objects("ConfigMap").map { $0["immutable"] } == [true])
         #expect(try spec() == before)
         #expect(try spec("tenon-backup").text.contains("AWS_CA_BUNDLE"))
     }

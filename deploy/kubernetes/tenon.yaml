@@ -77,6 +77,9 @@ spec:
             - {name: TENON_ADVERTISE, value: "$(TENON_NAME).tenon:7501"}
             - name: TENON_CLUSTER
               value: tenon-0=tenon-0.tenon:7501,tenon-1=tenon-1.tenon:7501,tenon-2=tenon-2.tenon:7501
+            # Empty volumes become a cluster only while this ConfigMap exists.
+            - name: TENON_FOUNDING_WAIT
+              valueFrom: {configMapKeyRef: {name: tenon-founding, key: wait, optional: true}}
             - {name: TENON_MEMORY_BYTES, value: 2GiB}
             - {name: TENON_LOG_FORMAT, value: json}
           ports:

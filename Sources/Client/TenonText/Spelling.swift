@@ -1,5 +1,19 @@
 /// Finds the name that a person has probably meant.
-enum Spelling {
+package enum Spelling {
+    /// The fewest letters of a name in which one different letter looks like a mistake.
+    private static let lettersMin = 5
+
+    /// Whether two different names look like one name and its misspelling. The names of a series,
+    /// which differ in their digits or in their last letter, do not.
+    package static func areNearlyEqual(_ one: String, _ other: String) -> Bool {
+        guard one != other, one.filter(\.isNumber) == other.filter(\.isNumber) else { return false }
+        let first = letters(of: one)
+        let second = letters(of: other)
+        return first == second
+            || max(first.count, second.count) >= lettersMin
+                && first.dropLast() != second.dropLast() && distance(first, second) == 1
+    }
+
     /// Returns the nearest name; nil if more than a third of its letters would have to change.
     /// Letter case and separators do not count, so `log_level` is nearest to `log-level`.
     static func nearest(to word: String, among names: [String]) -> String? {

@@ -19,6 +19,7 @@ extension DirectoryController {
             change.put(tablet)
         }
         if founding.logic != state.directory.logic { change.put(founding.logic) }
+        if let plan = founding.encryption { change.put(plan) }
         change.put(
             DirectoryNumbers(
                 node: (founding.nodes.map(\.id).max() ?? NodeID(0)).next,

@@ -213,6 +213,8 @@ package struct TenonServer: Sendable {
     private func openFolder(_ fileSystem: any FileSystem, _ configuration: NodeConfiguration) throws
         -> NodeFolder
     {
+        let mark = FoundingMark(settings)
+        if !settings.hasFoundingWait { try mark?.requireFirstStartIfEmpty() }
         try fileSystem.createDirectory(settings.data)
         if try PosixFileSystem().isVolatile(settings.data) && !settings.allowsVolatile {
             throw ServerError(
@@ -222,9 +224,16 @@ package struct TenonServer: Sendable {
                 isFinal: true)
         }
         var generator = SystemRandomNumberGenerator()
-        let folder = try NodeFolder.open(
+        var folder = try NodeFolder.open(
             fileSystem: fileSystem, directory: settings.data, configuration: configuration,
             generator: &generator)
+        do {
+            try mark?.set()
+        } catch {
+            guard folder.identity.cluster != .none else { throw error }
+            logger.warning("an empty disk could found a second cluster: \(error)")
+        }
+        if !settings.isJoining { try folder.prepareFoundingKeys(configuration.keyProvider) }
         if folder.keys == nil, let provider = configuration.keyProvider {
             // So `tenon key enable` can rely on each node that reports a master key.
             do { _ = try RootKey(generation: 0, provider) } catch {

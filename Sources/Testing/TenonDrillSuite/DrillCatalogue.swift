@@ -156,7 +156,7 @@ package struct DrillPlan: Sendable {
     /// The memtables are small, so that the rotation has tables to rewrite.
     static let keyRotation = DrillPlan(
         name: "key-rotation",
-        summary: "encrypt the disks, then replace all keys and the master key while a node is down",
+        summary: "replace all keys of encrypted disks, and the master key, while a node is down",
         injections: [.rekey], gapBoundSeconds: 2, tablets: 3,
         settings: ["segment-bytes=9MiB", "memtable-bytes=256KiB"], control: "rotationSkipsTables",
         isEncrypted: true)

@@ -9,7 +9,7 @@ import TenonWire
 
 /// Changes of the keys for encryption at rest, under load.
 extension DrillFault {
-    /// Turns encryption on, and replaces all data keys and the master key while `absent` is down.
+    /// Replaces all data keys and the master key while `absent` is down.
     /// Afterwards, each node must start without the old keys, and no file may show a canary.
     func rotateKeys(without absent: LocalCluster.Node) async throws -> FaultObservation {
         let (nodes, begin) = (cluster.layout.nodes, DrillClock.now)

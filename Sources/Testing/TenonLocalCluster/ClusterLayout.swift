@@ -131,9 +131,9 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
             if node.witness == true { arguments.append("--witness") }
         }
         if let locality = node.locality { arguments += ["--locality", locality] }
-        if let http = node.http, !serveOptions.contains("--http") { arguments += ["--http", http] }
+        if let http = node.http { arguments += ["--http", http] }
         if let distances = node.distances { arguments += ["--distances", distances] }
-        return arguments + serveOptions
+        return ClusterLayout.keepingLastOptions(arguments + serveOptions)
     }
 
     /// Whether the node is a founder of the cluster.
@@ -181,14 +181,21 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
 
     /// Adds arguments of `tenon serve`. Each option replaces the earlier option of the same name.
     mutating func merge(serveOptions added: [String]) {
+        serveOptions = ClusterLayout.resolvingFlags(serveOptions + added)
+    }
+
+    /// Returns the arguments without the options that a later one of the same name replaces.
+    private static func keepingLastOptions(_ arguments: [String]) -> [String] {
         var kept: [String] = []
         var isReplaced = false
-        for argument in serveOptions {
+        for (place, argument) in arguments.enumerated() {
             // Other arguments are values, and follow their option.
-            if argument.hasPrefix("--") { isReplaced = added.contains(argument) }
+            if argument.hasPrefix("--") {
+                isReplaced = arguments[(place + 1)...].contains(argument)
+            }
             if !isReplaced { kept.append(argument) }
         }
-        serveOptions = ClusterLayout.resolvingFlags(kept + added)
+        return kept
     }
 
     /// The arguments of `tenon serve` that take no value.
@@ -197,10 +204,10 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
         "--http-token-alone", "--insecure", "--replicate-at-once", "--witness",
     ]
 
-    /// Returns arguments without values for flags: `true` keeps the flag, and `false` removes it.
+    /// Returns each option once, and flags without values: `true` keeps a flag, `false` removes it.
     private static func resolvingFlags(_ arguments: [String]) -> [String] {
         var resolved: [String] = []
-        for argument in arguments {
+        for argument in keepingLastOptions(arguments) {
             if let flag = resolved.last, flags.contains(flag), let isSet = Bool(argument) {
                 if !isSet { resolved.removeAll { $0 == flag } }
             } else {

@@ -45,6 +45,8 @@ package struct Convergence {
     private(set) var successors: [String] = []
     /// The members that the file does not name, and whose removal the operator has not confirmed.
     package private(set) var unlisted: [String] = []
+    /// The keyspaces that stay as they are, because only an operator may end the lift of a rule.
+    package private(set) var lifted: [String] = []
     /// The differences that are left alone on purpose.
     package private(set) var notes: [String] = []
 
@@ -186,9 +188,7 @@ package struct Convergence {
         guard let present = cluster.directory.keyspace(named: name) else {
             return commands.append(["keyspace", "create", name] + keyspace.options)
         }
-        guard present.lift == nil else {
-            return notes.append("keyspace \(name) stays as it is, because its --ack is lifted")
-        }
+        guard present.lift == nil else { return lifted.append(name) }
         guard !keyspace.options.isEmpty else { return }
         // If the directory would refuse the change, the command gives the reason.
         let wanted = try? cluster.directory.rehearsing(

@@ -1,5 +1,5 @@
 import TenonCore
-import TenonText
+package import TenonText
 package import TenonWire
 
 /// The cluster that a topology file describes. ``DeploymentReader`` has checked all values.
@@ -137,6 +137,18 @@ package struct Deployment: Sendable {
                 id: NodeID(UInt32(place + 1)), name: node.name, address: node.endpoint,
                 locality: node.locality, isWitness: node.isWitness)
         }
+    }
+
+    /// The nodes of each datacenter, in which a misspelt place stands out.
+    package var layout: TextTable {
+        let places = Dictionary(grouping: nodes) { [$0.host.city, $0.host.dc] }
+        let rows = places.map { place, nodes in
+            place + [
+                nodes.map { $0.name + ($0.isWitness ? " (witness)" : "") }.joined(separator: ", ")
+            ]
+        }
+        return TextTable(
+            header: ["city", "dc", "nodes"], rows: rows.sorted { $0.lexicographicallyPrecedes($1) })
     }
 
     /// The choices of the file that an operator should know about.

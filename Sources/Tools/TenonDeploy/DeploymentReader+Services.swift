@@ -1,4 +1,5 @@
 import TenonCore
+import TenonServer
 import TenonText
 import TenonWire
 
@@ -15,7 +16,8 @@ extension DeploymentReader {
         }
         let place = deployment.kubernetes == nil ? "host" : "claim"
         let section = try Section(
-            json, "\"backup\"", of: ["to", place, "every", "keep", "endpoint", "region"])
+            json, "\"backup\"",
+            of: ["to", place, "every", "keep", "endpoint", "region", "allowHTTP"])
         var backup = try Deployment.Backup(
             location: section.required("to", .location),
             host: hosts("host", in: section).first ?? deployment.hosts[0].name, options: [])
@@ -33,6 +35,7 @@ extension DeploymentReader {
             guard backup.isInS3 else { throw section.problem(name, "needs a backup in S3") }
             backup.environment.append((variable, value))
         }
+        if try allowsHTTP(section) { backup.environment.append(("AWS_ALLOW_HTTP", "true")) }
         if deployment.kubernetes != nil {
             backup.host = Kubernetes.backup
             try takeClaim(of: backup, section)
@@ -40,6 +43,19 @@ extension DeploymentReader {
             try checkFolder(of: backup, section)
         }
         deployment.backup = backup
+    }
+
+    /// Refuses an endpoint without TLS here, because the agent would refuse it on its host.
+    private func allowsHTTP(_ section: Section) throws(JSONError) -> Bool {
+        if try section.fields["allowHTTP"]?.flag() == true { return true }
+        guard let endpoint = try section.text("endpoint", .word), endpoint.hasPrefix("http://")
+        else { return false }
+        let host = endpoint.trimmingPrefix("http://").prefix { !":/".contains($0) }
+        guard NetworkAddress(host: String(host), port: 1).isLoopback else {
+            throw section.problem(
+                "endpoint", "has no TLS: use https://, or accept this with \"allowHTTP\": true")
+        }
+        return false
     }
 
     private mutating func takeClaim(of backup: Deployment.Backup, _ section: Section)

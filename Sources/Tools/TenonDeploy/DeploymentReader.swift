@@ -66,6 +66,13 @@ package struct DeploymentReader {
         try takeBackup(file)
         try takeGateway(file)
         try takeMonitor(file)
+        try deployment.checkConflicts(distinctCities: Set(file.items("roundTrips").map(cities)))
+    }
+
+    /// Returns the two cities of an entry in "roundTrips".
+    private func cities(in roundTrip: JSONField) throws(JSONError) -> Set<String> {
+        let between = try roundTrip.object(of: ["between"]).known.required("between")
+        return Set(try between.items().map { item throws(JSONError) in try item.text() })
     }
 
     // MARK: Hosts
@@ -83,16 +90,8 @@ package struct DeploymentReader {
         host.data = try dataDirectories(of: name, in: section)
         let own = try settings(in: section)
         host.settings = common.filter { each in !own.contains { $0.name == each.name } } + own
-        for other in deployment.hosts {
-            if other.name.lowercased() == name.lowercased() {
-                throw section.problem("name", "stands twice: give each host its own")
-            }
-            if other.address == host.address {
-                throw section.problem("address", "is also that of \(other.name): use \"nodes\"")
-            }
-            if other.city != host.city, other.city.lowercased() == host.city.lowercased() {
-                throw section.problem("city", "is spelt \(other.city) for \(other.name)")
-            }
+        if deployment.hosts.contains(where: { $0.name.lowercased() == name.lowercased() }) {
+            throw section.problem("name", "stands twice: give each host its own")
         }
         deployment.hosts.append(host)
     }

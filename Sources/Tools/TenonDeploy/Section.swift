@@ -11,7 +11,7 @@ struct Section {
             switch self {
             case .name: "up to 40 letters, digits and -, beginning with a letter or a digit"
             case .place: "letters and digits, with -, _ and . only between them"
-            case .address: "a host name or an IP address, without a port"
+            case .address: "a host name or an IP address, without a port or leading zeros"
             case .endpoint: "HOST:PORT"
             case .path: "an absolute path of letters, digits, -, _ and ."
             case .location: "an absolute path or s3://BUCKET/PATH, of letters, digits, -, _ and ."
@@ -39,7 +39,8 @@ struct Section {
                 if text.contains(":") { return text.count { $0 == ":" } > 1 }
                 let numbers = text.split(separator: ".", omittingEmptySubsequences: false)
                 return text.contains(where: \.isLetter)
-                    || numbers.count == 4 && numbers.allSatisfy { UInt8($0) != nil }
+                    || numbers.count == 4
+                        && numbers.allSatisfy { UInt8($0).map(String.init) == String($0) }
             case .endpoint: return isPlain(besides: "-.:[]") && (try? Endpoint(text)) != nil
             case .path:
                 let parts = text.split(separator: "/", omittingEmptySubsequences: false)

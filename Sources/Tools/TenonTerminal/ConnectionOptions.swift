@@ -25,6 +25,14 @@ package struct ConnectionOptions: ParsableArguments {
 
     package init() {}
 
+    package func validate() throws {
+        try require(!insecure || certs == nil, "--insecure would ignore --certs: give only one.")
+        try require(
+            ProcessInfo.processInfo.environment["TENON_TOKEN"] != "",
+            "TENON_TOKEN is empty, so the command would have the rights of its certificate: set "
+                + "the token, or unset the variable.")
+    }
+
     /// The client's settings for TLS. A service token comes only from TENON_TOKEN, because `ps`
     /// shows arguments.
     package var identity: TenonClient.Configuration {

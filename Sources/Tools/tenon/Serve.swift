@@ -3,6 +3,7 @@ internal import Foundation
 internal import Logging
 internal import TenonCore
 import TenonDrillSuite
+import TenonSecurity
 import TenonServer
 import TenonTerminal
 import TenonText
@@ -43,7 +44,7 @@ struct Serve: AsyncParsableCommand {
     @Option(
         help: """
             How long empty founders wait for a member with data; never forbids a new cluster \
-            (default: 3s).
+            (default: 3s at a node's first start; never later, or if --node-certs is read-only).
             """)
     var foundingWait: String?
     @Option(help: "Join with this file from `tenon node invite` (instead of --cluster).")
@@ -140,6 +141,13 @@ struct Serve: AsyncParsableCommand {
     var distances: String?
     @Option(help: "Lengthen heartbeats and elections, equally on all nodes. Only for tests.")
     var timerFactor: String?
+
+    func validate() throws {
+        try require(
+            !JoinToken.isToken(joinToken ?? ""),
+            "Give --join-token the name of a file, because `ps` would show the token's private key."
+        )
+    }
 
     func run() async throws {
         try Serve.plantRequestedFault()

@@ -26,6 +26,7 @@
 // ## Invariants
 //
 // - An invalid option or setting is an error, and never becomes a default.
+// - A time needs its unit, and no command drops the value of a repeated option.
 // - `recover` applies a plan only after the operator has confirmed the plan. No process may answer
 //   at the address of a lost node (Rule C10).
 //
@@ -115,7 +116,7 @@ struct Tenon: AsyncParsableCommand {
     /// Returns only if the command succeeds. ArgumentParser would print errors without escapes.
     private static func runCommand() async {
         do {
-            var command = try await asyncParseAsRoot()
+            var command = try await command(for: Array(CommandLine.arguments.dropFirst()))
             guard var waiting = command as? any AsyncParsableCommand else {
                 return try command.run()
             }
@@ -126,6 +127,17 @@ struct Tenon: AsyncParsableCommand {
             Console.note(text)
             Foundation.exit(code.rawValue)
         }
+    }
+
+    /// Parses a command line, and refuses it if the command would drop a value.
+    static func command(for arguments: [String]) async throws -> any ParsableCommand {
+        let command = try await asyncParseAsRoot(arguments)
+        do {
+            try RepeatedOption.refuse(in: arguments, help: type(of: command)._dumpHelp())
+        } catch {
+            throw Exit.usage.reporting("\(error)")
+        }
+        return command
     }
 
     /// Returns the index of the first argument that is not UTF-8. Swift silently replaces invalid

@@ -81,6 +81,7 @@ final class ControlPlane: NodeComponent {
         // Founders refuse peers with an older program, so all of them know this version.
         var founding = cluster.directory
         founding.logic = ClusterLogic(peers.identity.logicVersion)
+        founding.encryption = owner.keys.vault?.plan
         let steps = controller.nextSteps(
             applied: tablet.appliedIndex, isAlive: peers.isAnswering, lost: peers.identity.lost,
             founding: founding, areElectionsWaiting: elections.hasWaiting, now: now)

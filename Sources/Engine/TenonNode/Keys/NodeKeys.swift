@@ -62,9 +62,14 @@ final class NodeKeys: NodeComponent {
         return .document(Bytes(writer.take()))
     }
 
+    /// An empty founder has keys, too, but must not end the keyless members of a plain cluster.
+    private var isEncryptedMember: Bool {
+        loop.folderKeys != nil && peers.identity.cluster != .none
+    }
+
     /// Tells a peer that this node is encrypted, before any entry uses the new link (Rule K6).
     func tellOfEncryption(_ peer: NodeID) {
-        guard loop.folderKeys != nil else { return }
+        guard isEncryptedMember else { return }
         peers.tell(.backupKeys(.have(digest: backupKeys.digest)), to: peer)
     }
 
@@ -212,6 +217,16 @@ final class NodeKeys: NodeComponent {
     /// The progress of encryption; nil if the node has no master key.
     var encryptionStatus: EncryptionStatus? { vault?.status }
 
+    /// The data that is plain although this node has a master key; nil for none.
+    private var plainData: String? {
+        guard vault != nil, cluster.directory.encryption == nil, cluster.directory.version > .zero
+        else { return nil }
+        guard loop.folderKeys != nil else {
+            return "the master key is unused, so disks and backups are not encrypted"
+        }
+        return owner.directory.led == nil ? nil : "backups are no longer encrypted"
+    }
+
     /// The problems with keys, for the status.
     var warnings: [NodeWarning] {
         var problems = [vault?.watch.last.warning, vault?.serviceProblem]
@@ -224,9 +239,9 @@ final class NodeKeys: NodeComponent {
         var warnings = problems.compactMap { $0 }.map {
             NodeWarning(.masterKey, "keys of \(configuration.name): \($0)")
         }
-        if loop.folderKeys != nil, cluster.directory.encryption == nil, owner.directory.led != nil {
-            let text = "keys: backups are no longer encrypted: run `tenon key enable`"
-            warnings.append(NodeWarning(.plainBackups, text))
+        if let plainData {
+            warnings.append(
+                NodeWarning(.plainBackups, "keys: \(plainData): run `tenon key enable`"))
         }
         if let warning = backupKeys.warning(in: cluster.directory) {
             warnings.append(NodeWarning(.backupKey, warning))
@@ -245,7 +260,7 @@ final class NodeKeys: NodeComponent {
         retryAfterMilliseconds: 50)
 
     private func announceBackupKeys(now: Instant) {
-        guard loop.folderKeys != nil, backupKeys.beginAnnouncement(now: now) else { return }
+        guard isEncryptedMember, backupKeys.beginAnnouncement(now: now) else { return }
         let message = BackupKeyMessage.have(digest: backupKeys.digest)
         peers.sendToAll(.cluster(.backupKeys(message)))
     }

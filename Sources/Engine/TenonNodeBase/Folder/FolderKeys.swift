@@ -157,13 +157,14 @@ package struct FolderKeys: Sendable {
 
     /// Creates the first keys of a node that joins an encrypted cluster. May block for seconds.
     static func make(
-        for plan: EncryptionPlan, at logic: LogicVersion, _ provider: (any KeyProvider)?
+        for plan: EncryptionPlan, keyspaces: [KeyspaceID] = [], at logic: LogicVersion,
+        _ provider: (any KeyProvider)?
     )
         throws(MasterKeyError) -> FolderKeys
     {
         let provider = try plan.require(provider)
         var ledger = KeyLedger()
-        ledger.follow(plan, for: [], KeyMaker(provider: provider))
+        ledger.follow(plan, for: keyspaces, KeyMaker(provider: provider))
         let root = try RootKey(
             generation: plan.masterGeneration, provider, cipher: plan.wrappingCipher(at: logic))
         return FolderKeys(ledger, root: root, provider)

@@ -422,9 +422,25 @@ package struct NodeFolder: Sendable {
     package mutating func prepareKeys(for cluster: Directory, _ provider: (any KeyProvider)?)
         throws(FolderError)
     {
-        guard keys == nil, let plan = cluster.encryption else { return }
+        guard let plan = cluster.encryption else { return }
+        try prepareKeys(for: plan, keyspaces: [], at: cluster.logic.inForce, provider)
+    }
+
+    /// Gives a founder with a master key its keys before its cluster forms.
+    package mutating func prepareFoundingKeys(_ provider: (any KeyProvider)?) throws(FolderError) {
+        guard provider != nil, identity.cluster == .none else { return }
+        try prepareKeys(
+            for: EncryptionPlan(cipher: .aes256GCM), keyspaces: [.directory, .default],
+            at: identity.logicVersion, provider)
+    }
+
+    private mutating func prepareKeys(
+        for plan: EncryptionPlan, keyspaces: [KeyspaceID], at logic: LogicVersion,
+        _ provider: (any KeyProvider)?
+    ) throws(FolderError) {
+        guard keys == nil else { return }
         let made: FolderKeys
-        do { made = try FolderKeys.make(for: plan, at: cluster.logic.inForce, provider) } catch {
+        do { made = try .make(for: plan, keyspaces: keyspaces, at: logic, provider) } catch {
             throw .masterKey(directory: directory, error)
         }
         do { try made.write(in: directory, fileSystem) } catch { throw .file(error) }

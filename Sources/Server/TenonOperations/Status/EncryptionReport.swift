@@ -128,7 +128,8 @@ package struct EncryptionReport: Sendable {
             "complete": .bool(plan != nil && unsettled.isEmpty),
             "encryptedPercent": .integer(shares.encrypted),
             "newestKeysPercent": .integer(shares.current),
-            "rotatedAtMs": plan.map { .integer($0.generation) } ?? .null,
+            "rotatedAtMs": plan.flatMap { $0.generation > 0 ? JSON.integer($0.generation) : nil }
+                ?? .null,
             "warnings": .strings(warnings), "nodes": .array(nodes.map(json(of:))),
         ]
     }

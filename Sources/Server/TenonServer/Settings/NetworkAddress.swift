@@ -57,6 +57,14 @@ package struct NetworkAddress: Hashable, Sendable, CustomStringConvertible {
         return list
     }
 
+    /// The address in the form that all its spellings share.
+    package var canonical: NetworkAddress {
+        let name = (try? SocketAddress(ipAddress: host, port: port))?.ipAddress ?? host.lowercased()
+        let bare = name.contains(".") ? name.trimmingPrefix("::ffff:") : name[...]
+        return NetworkAddress(
+            host: String(bare.hasSuffix(".") ? bare.dropLast() : bare), port: port)
+    }
+
     /// Whether the host stands for all addresses of this machine.
     var isWildcard: Bool { host == "0.0.0.0" || host == "::" }
 

@@ -39,7 +39,9 @@ package struct ServeSettings: Sendable {
     /// Whether the node works without TLS, and takes every client for `admin`.
     package var isInsecure = false
     /// The folder with the node's certificates, if it is not `certs` in the data folder.
-    private var certificates: String?
+    private(set) var certificates: String?
+    /// Whether `--founding-wait` decides if empty founders start, and not a ``FoundingMark``.
+    private(set) var hasFoundingWait = true
     /// The token with which the node joins, or the path of its file; nil for none.
     private var joinToken: Secret?
     var allowsCoreDumps = false
@@ -154,8 +156,10 @@ package struct ServeSettings: Sendable {
     /// Reads the members of `--cluster`, which a node that joins does not need.
     private mutating func takeMembers(_ reader: SettingReader) async throws(SettingError) {
         switch try await reader.text("founding-wait") {
-        // A running member connects at least every two seconds.
-        case nil: engine.foundingWait = .seconds(3)
+        case nil:
+            hasFoundingWait = false
+            // A running member connects at least every two seconds.
+            engine.foundingWait = .seconds(3)
         case "never": engine.foundingWait = nil
         case "0", "0ms", "0s": engine.foundingWait = TimeSpan.zero
         default: engine.foundingWait = try await reader.time("founding-wait")

@@ -1,3 +1,4 @@
+import TenonClient
 import TenonCore
 
 /// The server, the path and the region of a bucket. Answers of the store can correct them.
@@ -24,10 +25,8 @@ struct S3Address: Hashable, Sendable {
         if let text = settings.variable("ENDPOINT_URL_S3", "ENDPOINT_URL")
             ?? profile["endpoint_url"]
         {
-            guard let (origin, path) = WebOrigin.split(text), path.count <= 1 else {
-                throw BackupError(.refused, "\(text) is not of the form https://HOST:PORT")
-            }
-            endpoint = origin
+            endpoint = try Self.endpoint(
+                text, allowsHTTP: settings.variable("ALLOW_HTTP") == "true")
         } else if profile["services"] != nil {
             // The section may name a private store, whose data must not go to Amazon.
             throw BackupError(
@@ -35,6 +34,24 @@ struct S3Address: Hashable, Sendable {
                 "the profile \(settings.profileName) uses `services`, which Tenon does not "
                     + "read: set AWS_ENDPOINT_URL, or endpoint_url in the profile")
         }
+    }
+
+    private static func endpoint(_ text: String, allowsHTTP: Bool) throws -> WebOrigin {
+        // The message omits the text, which may contain a password.
+        guard !text.contains("@"), let (origin, path) = WebOrigin.split(text), path.count <= 1
+        else {
+            throw BackupError(
+                .refused, "the endpoint of the S3 store is not of the form https://HOST:PORT")
+        }
+        let isLocal = (try? Endpoint(origin.authority + (origin.port == nil ? ":80" : "")))?
+            .isLoopback
+        guard origin.usesTLS || isLocal == true || allowsHTTP else {
+            throw BackupError(
+                .refused,
+                "the data and the session token would reach \(origin.authority) without TLS: use "
+                    + "https://, or accept this with AWS_ALLOW_HTTP=true")
+        }
+        return origin
     }
 
     private var isInPath: Bool {

@@ -23,6 +23,13 @@ struct S3Target: BackupTarget {
         guard let bucket = parts.first else {
             throw BackupError(.refused, "\(location) has no bucket: write s3://BUCKET/PATH")
         }
+        // The cluster records the location, and messages show it.
+        guard !bucket.contains(where: ":@".contains) else {
+            throw BackupError(
+                .refused,
+                "the location has a key or a host before its bucket: write s3://BUCKET/PATH, and "
+                    + "use AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL")
+        }
         let settings = S3Settings(environment: environment)
         let address = try S3Address(bucket: String(bucket), settings)
         let transport =

@@ -28,7 +28,7 @@ struct Manifests {
             masterKey: deployment.masterKey)
         var items: [JSON] = []
         for ordinal in 0..<record.count { items += try secrets(of: node(ordinal)) }
-        if folder.clusterID.exists { items.append(nodes.foundingBan) }
+        items.append(nodes.foundingRule(isFounded: folder.clusterID.exists))
         items += nodes.objects
         if folder.clusterID.exists { items += try clients() }
         return ["apiVersion": "v1", "kind": "List", "items": .array(items)]

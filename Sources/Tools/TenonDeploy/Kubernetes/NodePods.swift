@@ -11,7 +11,7 @@ struct NodePods {
     static let keyFile: String = "master.key"
     /// The template lists secrets in blocks of this many pods. A further block restarts the pods.
     private static let podsOfBlock: Int = 16
-    /// The ConfigMap that exists once the cluster has answered. No `kubectl apply` deletes it.
+    /// The ConfigMap that says whether empty volumes may become a cluster. Without it, they may not.
     private static let founded: String = "tenon-founded"
     private static let folder: String = "/etc/tenon"
 
@@ -23,10 +23,12 @@ struct NodePods {
     private var kubernetes: Kubernetes { workload.kubernetes }
     private var httpPort: Int { port + 100 }
 
-    /// Forbids a new cluster from the next start of each container on, and restarts no pod.
-    var foundingBan: JSON {
+    /// Allows a new cluster until the first one has answered. The ban holds from the next start of
+    /// each container on, restarts no pod, and cannot be undone by older manifests.
+    func foundingRule(isFounded: Bool) -> JSON {
         workload.object(
-            "v1", "ConfigMap", named: Self.founded, ["data": ["founding-wait": "never"]])
+            "v1", "ConfigMap", named: Self.founded,
+            ["data": ["founding-wait": isFounded ? "never" : "3s"], "immutable": .bool(isFounded)])
     }
 
     var objects: [JSON] {
@@ -74,8 +76,8 @@ struct NodePods {
             settings.append((setting.name, literal(text)))
         }
         let key: JSON = ["name": .string(Self.founded), "key": "founding-wait", "optional": true]
-        let ban: JSON = ["name": "TENON_FOUNDING_WAIT", "valueFrom": ["configMapKeyRef": key]]
-        return [Workload.podVariable] + Workload.placeVariables + [ban]
+        let rule: JSON = ["name": "TENON_FOUNDING_WAIT", "valueFrom": ["configMapKeyRef": key]]
+        return [Workload.podVariable] + Workload.placeVariables + [rule]
             + settings.map {
                 Workload.variable(
                     "TENON_" + $0.name.uppercased().replacing("-", with: "_"), $0.value)

@@ -43,6 +43,16 @@ struct ClusterServeOptions: ParsableArguments {
     @Flag(help: "Let the nodes accept `tenon drill inject`.")
     var enableFaultInjection = false
 
+    func validate() throws {
+        var given: [Substring: String] = [:]
+        for setting in settings {
+            let key = setting.prefix { $0 != "=" }
+            try require(
+                given.updateValue(setting, forKey: key) ?? setting == setting,
+                "--serve-option \(key) has two values: give the setting once.")
+        }
+    }
+
     /// The settings as arguments of `tenon serve`.
     func arguments() throws(ClusterError) -> [String] {
         let given = try ClusterLayout.serveOptions(settings: settings)

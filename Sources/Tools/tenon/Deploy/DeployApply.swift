@@ -18,8 +18,9 @@ struct DeployApply: AsyncParsableCommand {
             Ansible role calls it for you. It takes the addresses and the certificates \
             from the folder, unless you give --endpoints or --certs.
 
-            The exit code is 1 if invited nodes must be started first, or if the file lacks a \
-            member whose removal you have not confirmed. Repeat the command afterwards.
+            The exit code is 1 if invited nodes must be started first, if the file lacks a \
+            member whose removal you have not confirmed, or if the --ack of a keyspace is lifted. \
+            Repeat the command afterwards.
 
             EXAMPLES
               tenon deploy apply --dry-run
@@ -149,6 +150,11 @@ struct DeployApply: AsyncParsableCommand {
             throw Exit.negative.reporting(
                 "the file lacks the members \(plan.unlisted.joined(separator: ", ")): add them, or "
                     + "confirm their removal with --remove NAME")
+        }
+        if let name = plan.lifted.first {
+            throw Exit.negative.reporting(
+                "keyspace \(name) differs from the file, because its --ack is lifted: when both "
+                    + "sites answer, end the lift with `tenon keyspace alter \(name) --ack`")
         }
         if !json, next.isEmpty, !dryRun || commands.isEmpty {
             print("the cluster matches the file")

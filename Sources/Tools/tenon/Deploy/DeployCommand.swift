@@ -51,10 +51,12 @@ struct DeployCommand: AsyncParsableCommand {
                     deployment, source: source, in: DeploymentFolder(out), isDryRun: dryRun)
                 let answer: JSON = [
                     "survival": survival.json, "warnings": .strings(deployment.warnings),
+                    "recoveryPoints": .strings(survival.recoveryPoints),
                     "changed": .strings(rendering.changes), "dryRun": .bool(dryRun),
                 ]
                 guard !json else { return print(answer.text) }
-                print(survival.text)
+                print(deployment.layout.description + "\n")
+                print(([survival.text] + survival.recoveryPoints).joined(separator: "\n"))
                 for warning in deployment.warnings { print("warning: \(warning)") }
                 print(summary(of: rendering.changes))
                 guard !dryRun, !rendering.changes.isEmpty else { return }

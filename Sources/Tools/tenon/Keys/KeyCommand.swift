@@ -13,7 +13,8 @@ struct KeyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "key", abstract: "Encrypt the disks and backups, and manage their keys.",
         discussion: """
-            Each node needs `tenon serve --master-key`. Changes need the role security.
+            Each node needs `tenon serve --master-key`. A cluster that is founded with master keys \
+            is encrypted from its start. Changes need the role security.
 
             EXAMPLE
               tenon key enable

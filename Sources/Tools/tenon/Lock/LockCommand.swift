@@ -22,7 +22,7 @@ struct LockCommand: AsyncParsableCommand {
 
             EXAMPLES
               tenon lock lock/report -- ./make-report
-              tenon lock lock/report --wait 0 -- ./make-report
+              tenon lock lock/report --wait 1s -- ./make-report
             """)
 
     @OptionGroup var options: KeyspaceOptions

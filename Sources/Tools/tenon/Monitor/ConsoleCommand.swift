@@ -1,6 +1,7 @@
 import ArgumentParser
 import TenonClient
 import TenonOperations
+import TenonSecurity
 import TenonTerminal
 import TenonText
 import TenonWire
@@ -35,17 +36,19 @@ struct ConsoleCommand: AccessChangeCommand {
         guard status.security != NodeStatus.insecure else { return print(page) }
         let grant = Grant(principal: Self.principal, role: Duty.monitor.rawValue, until: .never)
         let report = try await client.accessReport()
-        let others = report.rules.grants.filter {
-            $0.principal == Self.principal && $0 != grant
-        }
-        guard others.allSatisfy({ $0.role == grant.role }) else {
+        let present = report.rules.grants.filter { $0.principal == Self.principal }
+        guard present.allSatisfy({ $0.role == grant.role }) else {
             throw InputError(
                 "the principal console has further roles, which a link must not give away: "
                     + "run `tenon access revoke console`")
         }
-        if !report.rules.grants.contains(grant) {
-            try await change.carryOut(.grant(grant), client, saying: nil)
+        guard present.allSatisfy({ $0.until > report.time }) else {
+            throw InputError(
+                "the role of the principal console has ended: run `tenon access grant console "
+                    + "monitor --until DATE`")
         }
+        if present.isEmpty { try await change.carryOut(.grant(grant), client, saying: nil) }
+        try PrivateFile.protectStandardOutput()
         let until = report.time.later(by: lifetime?.span ?? .seconds(12 * 3_600))
         let (text, token) = ServiceToken.new(for: Self.principal, until: until)
         try await change.carryOut(.addToken(token), client, saying: "\(page)#token=\(text)")

@@ -28,10 +28,13 @@ struct RepairCommand: AsyncParsableCommand {
         @Flag(help: "Print JSON.")
         var json = false
 
-        /// Sends `order`, and prints the state afterwards.
-        func run(_ order: RepairOrder?) async throws {
+        /// Sends the order for the present settings, if any, and prints the state afterwards.
+        func run(_ makeOrder: ((RepairRecord) -> RepairOrder)?) async throws {
             try await connection.withClient { client in
-                var directory = try await client.describe()
+                var directory =
+                    makeOrder == nil
+                    ? try await client.describe() : try await client.describeAtLeader()
+                let order = makeOrder?(directory.repair)
                 if let order {
                     let version = try await client.direct(.repair(order))
                     try await WaitOptions.short.wait("the change is not visible", client) { _ in
@@ -65,16 +68,23 @@ struct RepairCommand: AsyncParsableCommand {
             example: "tenon repair on --after 15m")
 
         @OptionGroup var options: Options
-        @Option(help: .time("The silence after which a node counts as dead (default: 5m)."))
+        @Option(
+            help: .time(
+                "The silence after which a node counts as dead (default: the present time, or 5m).")
+        )
         var after: TimeOption?
 
-        private var delay: TimeSpan { after?.span ?? RepairRecord().delay }
-
         func validate() throws {
-            try require(RepairRecord.delays.contains(delay), "--after: give a time from 1s to 30d.")
+            guard let after else { return }
+            try require(
+                RepairRecord.delays.contains(after.span), "--after: give a time from 1s to 30d.")
         }
 
-        func run() async throws { try await options.run(.delay(delay)) }
+        func run() async throws {
+            try await options.run {
+                .delay(after?.span ?? ($0.delay > .zero ? $0.delay : RepairRecord().delay))
+            }
+        }
     }
 
     struct Off: AsyncParsableCommand {
@@ -84,7 +94,7 @@ struct RepairCommand: AsyncParsableCommand {
 
         @OptionGroup var options: Options
 
-        func run() async throws { try await options.run(.delay(.zero)) }
+        func run() async throws { try await options.run { _ in .delay(.zero) } }
     }
 
     struct Pause: AsyncParsableCommand {
@@ -101,7 +111,7 @@ struct RepairCommand: AsyncParsableCommand {
             try require(length.span > .zero, "--for: give a time above 0.")
         }
 
-        func run() async throws { try await options.run(.pause(length.span)) }
+        func run() async throws { try await options.run { _ in .pause(length.span) } }
     }
 
     struct Resume: AsyncParsableCommand {
@@ -110,6 +120,6 @@ struct RepairCommand: AsyncParsableCommand {
 
         @OptionGroup var options: Options
 
-        func run() async throws { try await options.run(.pause(.zero)) }
+        func run() async throws { try await options.run { _ in .pause(.zero) } }
     }
 }

@@ -24,7 +24,6 @@ extension KeyspaceCommand {
         @Argument(help: "A time with its unit, such as 12h or 3650d, or none.") var lifetime: String
 
         func validate() throws {
-            // A plain number could mean days, and would delete the values after seconds.
             try require(
                 lifetime == "none" || TimeSpan(text: lifetime, atMost: Limits.lifetimeMax) != nil,
                 "Give a time with its unit from 1ms to 11574d, or none.")

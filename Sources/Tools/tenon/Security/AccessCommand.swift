@@ -28,10 +28,11 @@ struct AccessCommand: AsyncParsableCommand {
 }
 
 extension AccessCommand {
-    struct GrantRole: AsyncParsableCommand {
+    struct GrantRole: AccessChangeCommand {
         static let configuration = CommandConfiguration(
             commandName: "grant",
             abstract: "Give a principal a role.",
+            discussion: "Without --until, a role that the principal already has keeps its end.",
             example: "tenon access grant payments clearing --until 2037-06-30")
 
         @OptionGroup var change: AccessChangeOptions
@@ -39,10 +40,15 @@ extension AccessCommand {
         @Argument(help: "The role.") var role: NameArgument
         @Option(help: EndDateOption.help) var until: EndDateOption?
 
-        func run() async throws {
-            let grant = Grant(
-                principal: "\(principal)", role: "\(role)", until: until?.time ?? .never)
-            try await change.carryOut(.grant(grant), saying: "\(principal) has the role \(role)")
+        func run(with client: TenonClient) async throws {
+            let present = try await client.accessReport().rules.grants.first {
+                $0.principal == "\(principal)" && $0.role == "\(role)"
+            }
+            let end = until?.time ?? present?.until ?? .never
+            try await change.carryOut(
+                .grant(Grant(principal: "\(principal)", role: "\(role)", until: end)), client,
+                saying: "\(principal) has the role \(role)"
+                    + (end == .never ? "" : " until \(end.secondsText)"))
         }
     }
 
@@ -57,6 +63,7 @@ extension AccessCommand {
             example: "tenon access revoke payments clearing")
 
         @OptionGroup var change: AccessChangeOptions
+        @OptionGroup var absence: AbsenceOption
         @Argument(help: "The name in the client's certificate.") var principal: NameArgument
         @Argument(help: "The role (default: all roles).") var role: NameArgument?
 
@@ -65,9 +72,9 @@ extension AccessCommand {
             let state = "\(name) has no role\(role.map { " " + $0 } ?? "")"
             try await change.connection.withClient { client in
                 let grants = try await client.accessReport().rules.grants
-                if !grants.contains(where: { $0.principal == name && $0.role == role ?? $0.role }) {
-                    Console.note("note: \(state) already; check the spelling")
-                }
+                try absence.require(
+                    exists: grants.contains { $0.principal == name && $0.role == role ?? $0.role },
+                    or: state)
                 try await change.carryOut(
                     .revoke(principal: name, role: role), client, saying: state)
             }
@@ -99,23 +106,29 @@ extension AccessCommand.Token {
         var lifetime: TimeOption?
 
         func run(with client: TenonClient) async throws {
+            try PrivateFile.protectStandardOutput()
             let until = try await client.accessReport().time.later(by: lifetime?.span ?? .days(30))
             let (text, token) = ServiceToken.new(for: "\(principal)", until: until)
             try await change.carryOut(.addToken(token), client, saying: text)
         }
     }
 
-    struct Revoke: AsyncParsableCommand {
+    struct Revoke: AccessChangeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Revoke all tokens of a principal.",
             example: "tenon access token revoke payments")
 
         @OptionGroup var change: AccessChangeOptions
+        @OptionGroup var absence: AbsenceOption
         @Argument(help: "The principal.") var principal: NameArgument
 
-        func run() async throws {
+        func run(with client: TenonClient) async throws {
+            let tokens = try await client.accessReport().rules.tokens
+            let state = "\(principal) has no tokens"
+            try absence.require(
+                exists: tokens.contains { $0.principal == "\(principal)" }, or: state)
             try await change.carryOut(
-                .revokeTokens(principal: "\(principal)"), saying: "\(principal) has no tokens")
+                .revokeTokens(principal: "\(principal)"), client, saying: state)
         }
     }
 }

@@ -82,8 +82,9 @@ extension CertCommand {
         static let configuration = CommandConfiguration(
             abstract: "Revoke all certificates that a client or a node has so far.",
             discussion: """
-                The nodes close its connections. The name keeps its roles, so a later certificate \
-                works again. A revoked node counts as lost until it has a new certificate.
+                A client's service tokens end, too. The nodes close its connections. The name keeps \
+                its roles, so a later certificate works again. A revoked node counts as lost until \
+                it has a new certificate.
 
                 EXAMPLES
                   tenon cert revoke payments
@@ -102,9 +103,17 @@ extension CertCommand {
             // The clock of the issuing machine may have been ahead.
             let newest = issued.first { $0.holder == holder }?.issuedAt ?? .now
             let revocation = Revocation(holder, issuedThrough: max(.now, report.time, newest))
+            var subject = "certificates"
+            // The tokens go first, because the caller may revoke its own certificate.
+            if case .client(let name) = holder,
+                report.rules.tokens.contains(where: { $0.principal == name })
+            {
+                _ = try await client.direct(.access(.revokeTokens(principal: name)))
+                subject += " and tokens"
+            }
             try await change.carryOut(
                 .revokeCertificates(revocation), client,
-                saying: "all certificates of \(holder) are revoked")
+                saying: "all \(subject) of \(holder) are revoked")
         }
 
         /// Returns the holder that the argument names. A misspelled name must not look like a
@@ -117,6 +126,7 @@ extension CertCommand {
                 directory.node(named: name)?.id ?? rules.invitations.first { $0.name == name }?.node
             let isClient =
                 rules.grants.contains { $0.principal == name }
+                || rules.tokens.contains { $0.principal == name }
                 || issued.contains { $0.holder == .client(name) }
             switch (node, isClient) {
             case (let node?, false): return .node(node)

@@ -70,7 +70,7 @@ extension CertCommand {
                 for (holder, path, listed) in try targets() {
                     print(
                         try authority.existing.issueFolder(
-                            for: holder, in: path, hosts: listed + hosts,
+                            for: holder, in: path, hosts: (listed + hosts).orPresent(in: path),
                             lifetime: lifetime?.span
                         ).line(in: path))
                 }
@@ -109,8 +109,8 @@ extension CertCommand {
             abstract: "Create a certificate for a person or a program.",
             discussion: """
                 The certificate only proves the name. Give the name rights with `tenon access \
-                grant`. To renew a certificate, repeat the command. Running clients find new \
-                files within 10 s.
+                grant`. To renew a certificate, repeat the command; without --host, it keeps its \
+                hosts. Running clients find new files within 10 s.
 
                 EXAMPLES
                   tenon cert client payments --for 90d
@@ -134,10 +134,18 @@ extension CertCommand {
                 let path = try out ?? authority.existing.folder(named: "\(name)")
                 print(
                     try authority.existing.issueFolder(
-                        for: .client("\(name)"), in: path, hosts: hosts, lifetime: lifetime?.span
+                        for: .client("\(name)"), in: path, hosts: hosts.orPresent(in: path),
+                        lifetime: lifetime?.span
                     ).line(in: path))
             }
         }
+    }
+}
+
+extension [String] {
+    /// Returns these hosts, or else those of the certificate that a renewal replaces.
+    fileprivate func orPresent(in folder: String) -> [String] {
+        isEmpty ? (try? CertificateFolder(folder).load().certificate.hosts) ?? [] : self
     }
 }
 

@@ -1,4 +1,5 @@
 import ArgumentParser
+import TenonClient
 import TenonCore
 import TenonTerminal
 import TenonText
@@ -38,39 +39,57 @@ extension RoleCommand {
         @OptionGroup var change: AccessChangeOptions
         @OptionGroup var definition: RoleDefinition
 
+        func validate() throws {
+            try require(!definition.allow.isEmpty, "Give at least one rule with --allow.")
+        }
+
         func run() async throws {
             try await change.carryOut(
-                .defineRole(definition.role, isReplacing: false),
+                .defineRole(definition.role(changing: []), isReplacing: false),
                 saying: "role \(definition.name) created")
         }
     }
 
-    struct Alter: AsyncParsableCommand {
+    struct Alter: AccessChangeCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Replace all rules of a role.",
+            abstract: "Change a role.",
+            discussion: "Settings without an option stay as they are. --allow replaces all rules.",
             example: "tenon access role alter clearing --allow 'accounts:sh/ read'")
 
         @OptionGroup var change: AccessChangeOptions
         @OptionGroup var definition: RoleDefinition
 
-        func run() async throws {
+        func run(with client: TenonClient) async throws {
+            let report = try await client.accessReport()
+            let rules = report.rules.role(named: "\(definition.name)")?.rules ?? []
+            // The cluster would apply a kept rule to a new keyspace with the old name.
+            for rule in rules where definition.allow.isEmpty {
+                guard let id = rule.keyspace, !report.keyspaces.contains(where: { $0.id == id })
+                else { continue }
+                throw InputError(
+                    "the keyspace of the rule '\(rule.text)' was dropped: give the rules with --allow"
+                )
+            }
             try await change.carryOut(
-                .defineRole(definition.role, isReplacing: true),
+                .defineRole(definition.role(changing: rules), isReplacing: true), client,
                 saying: "role \(definition.name) altered")
         }
     }
 
-    struct Drop: AsyncParsableCommand {
+    struct Drop: AccessChangeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Delete a role, and take it from all principals.",
             example: "tenon access role drop clearing")
 
         @OptionGroup var change: AccessChangeOptions
+        @OptionGroup var absence: AbsenceOption
         @Argument(help: "The role.") var name: NameArgument
 
-        func run() async throws {
+        func run(with client: TenonClient) async throws {
+            let role = try await client.accessReport().rules.role(named: "\(name)")
+            try absence.require(exists: role != nil, or: "there is no role \(name)")
             try await change.carryOut(
-                .dropRole("\(name)"), saying: "there is no role \(name) any more")
+                .dropRole("\(name)"), client, saying: "there is no role \(name) any more")
         }
     }
 }
@@ -82,18 +101,24 @@ struct RoleDefinition: ParsableArguments {
         help: ArgumentHelp(
             "A rule: 'KEYSPACE:PREFIX VERBS'. The option may be repeated.", valueName: "rule"),
         transform: AccessRule.init(text:))
-    var allow: [AccessRule]
+    var allow: [AccessRule] = []
     @Option(help: EndDateOption.help) var until: EndDateOption?
-    @Option(help: "The reason for the rules.") var purpose = ""
-    @Option(help: "The items that a principal may scan in an hour on each node.") var scanLimit =
-        AccessRule.scanItemsPerHourDefault
+    @Option(help: "The reason for the rules.") var purpose: String?
+    @Option(
+        help: """
+            The items that a principal may scan in an hour on each node (default of a new role: \
+            \(AccessRule.scanItemsPerHourDefault)).
+            """)
+    var scanLimit: UInt64?
 
-    var role: AccessRole {
-        let rules = allow.map { rule in
+    /// Returns the role. Each setting without an option is the strictest of the `present` rules.
+    func role(changing present: [AccessRule]) -> AccessRole {
+        let rules = (allow.isEmpty ? present : allow).map { rule in
             var rule = rule
-            (rule.until, rule.purpose, rule.scanItemsPerHour) = (
-                until?.time ?? .never, purpose, scanLimit
-            )
+            rule.until = until?.time ?? present.map(\.until).min() ?? .never
+            rule.purpose = purpose ?? present.first?.purpose ?? ""
+            rule.scanItemsPerHour =
+                scanLimit ?? present.map(\.scanItemsPerHour).min() ?? rule.scanItemsPerHour
             return rule
         }
         return AccessRole(name: "\(name)", rules: rules)

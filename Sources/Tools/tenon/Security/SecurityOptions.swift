@@ -97,15 +97,30 @@ struct AccessChangeOptions: ParsableArguments {
     }
 }
 
+/// The option of a command that takes rights away. A misspelt name must not look like a success.
+struct AbsenceOption: ParsableArguments {
+    @Flag(help: "Succeed even if there is nothing to remove, as when the command is repeated.")
+    var ifExists = false
+
+    /// Throws `absence`, unless the subject exists or may be absent.
+    func require(exists: Bool, or absence: @autoclosure () -> String) throws(InputError) {
+        guard !exists, !ifExists else { return }
+        throw InputError("\(absence()): check the spelling, or add --if-exists")
+    }
+}
+
 /// An end date on the command line: the end of a day in UTC, or a time.
 struct EndDateOption: ExpressibleByArgument {
     static let help = ArgumentHelp(
-        "The last day in UTC, or the end: 2027-06-30, 2027-06-30T12:00:00Z.", valueName: "date")
+        "The last day in UTC, or the end: 2027-06-30, 2027-06-30T12:00:00Z, never.",
+        valueName: "date")
 
     let time: WallTime
 
     init?(argument: String) {
-        guard let time = WallTime(endDate: argument) else { return nil }
+        guard let time = argument == "never" ? .never : WallTime(endDate: argument) else {
+            return nil
+        }
         self.time = time
     }
 }

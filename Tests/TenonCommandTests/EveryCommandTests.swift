@@ -1,0 +1,162 @@
+import ArgumentParser
+import Foundation
+import TenonServer
+import TenonText
+import Testing
+
+@testable import tenon
+
+/// Rules for all options of all commands, including those that do not exist yet.
+@Suite struct EveryCommandTests {
+    private struct Argument: Decodable {
+        struct Name: Decodable { var kind, name: String }
+
+        var kind: String
+        var isOptional, isRepeating: Bool
+        var names: [Name]?
+        var valueName: String?
+        var allValues: [String]?
+
+        var spellings: [String] {
+            (names ?? []).map { ($0.kind == "long" ? "--" : "-") + $0.name }
+        }
+
+        /// A value that most arguments of this kind accept.
+        var sample: String { allValues?.first ?? (valueName == "time" ? "2s" : "2") }
+
+        func words(_ value: String) -> [String] { spellings.prefix(1) + [value] }
+    }
+
+    private struct Command {
+        private struct Help: Decodable {
+            struct Part: Decodable { var arguments: [Argument]? }
+            var command: Part
+        }
+
+        let type: any ParsableCommand.Type
+        let path: String
+        let help: String
+        let arguments: [Argument]
+
+        static func all(from type: any ParsableCommand.Type = Tenon.self, after path: String = "")
+            throws -> [Command]
+        {
+            let help = type._dumpHelp()
+            let own = Command(
+                type: type, path: path + type._commandName, help: help,
+                arguments: try JSONDecoder().decode(Help.self, from: Data(help.utf8)).command
+                    .arguments ?? [])
+            return try [own]
+                + type.configuration.subcommands.flatMap {
+                    try all(from: $0, after: own.path + " ")
+                }
+        }
+
+        /// Returns the refusal if one argument has `value`, and each required one a sample.
+        func refusal(of value: String, at place: Int) -> String {
+            let words = arguments.enumerated().flatMap { other, argument -> [String] in
+                if other == place { return argument.words(value) }
+                return argument.isOptional ? [] : argument.words(argument.sample)
+            }
+            do {
+                _ = try type.parseAsRoot(words)
+                return ""
+            } catch {
+                return type.message(for: error)
+            }
+        }
+
+        func refusesRepetition(in words: [String]) -> Bool {
+            (try? RepeatedOption.refuse(in: words, help: help)) == nil
+        }
+    }
+
+    /// Returns whether a reader needs the unit; nil if it reads no times. A reader of times is one
+    /// that tells `41s` from `41q`.
+    private func needsUnit(_ refusal: (String) async -> String) async -> Bool? {
+        var answers: [String] = []
+        for value in ["41s", "41q", "41"] {
+            answers.append(await refusal(value).replacing(/41[sq]?/, with: ""))
+        }
+        return answers[0] == answers[1] ? nil : answers[2] == answers[1]
+    }
+
+    @Test func `no argument takes a time without its unit`() async throws {
+        var times: Set<String> = []
+        for command in try Command.all() {
+            for (place, argument) in command.arguments.enumerated() where argument.kind != "flag" {
+                let name = "\(command.path) \(argument.spellings.first ?? "<>")"
+                guard let needsUnit = await needsUnit({ command.refusal(of: $0, at: place) })
+                else { continue }
+                #expect(needsUnit, "\(name) takes a bare number")
+                times.insert(name)
+            }
+        }
+        // The walk finds each way of reading a time: a type, a transformation and a validation.
+        let known = ["tenon backup prune --keep", "tenon put --ttl", "tenon keyspace lifetime <>"]
+        #expect(times.isSuperset(of: known), "\(times.sorted())")
+    }
+
+    @Test func `no setting of a node takes a time without its unit`() async {
+        let node = [
+            "name": "n1", "data": "/nowhere", "listen": "127.0.0.1:1", "cluster": "n1=127.0.0.1:1",
+        ]
+        var times: [String] = []
+        for (name, _) in ServeSettings.kinds {
+            let needsUnit = await needsUnit { value in
+                do {
+                    _ = try await ServeSettings.load(
+                        flags: node.merging([name: value]) { $1 }, file: nil)
+                    return ""
+                } catch {
+                    return "\(error)"
+                }
+            }
+            #expect(needsUnit != false, "\(name) takes a bare number")
+            if needsUnit != nil { times.append(name) }
+        }
+        #expect(times.contains("retention"))
+    }
+
+    @Test func `each option is a list, or refuses a second value`() throws {
+        for command in try Command.all() {
+            for option in command.arguments where option.kind == "option" {
+                for spelling in option.spellings {
+                    let isRefused = command.refusesRepetition(
+                        in: option.words("a") + [spelling + "=b"])
+                    #expect(isRefused != option.isRepeating, "\(command.path) \(spelling)")
+                }
+            }
+        }
+    }
+
+    @Test(arguments: [
+        "get a --keyspace x --keyspace y", "put a 1 --ttl 1d --expires-in=1s",
+        "import f --header --no-header", "add a 1 --min -1 --min -2",
+        "cluster start --serve-option segments=5 --serve-option segments=6",
+    ])
+    func `the program refuses a line from which it would drop a value`(line: String) async {
+        let error = await #expect(throws: (any Error).self) {
+            _ = try await Tenon.command(for: line.components(separatedBy: " "))
+        }
+        #expect(error.map(Tenon.exitCode) == .validationFailure)
+    }
+
+    @Test(arguments: [
+        "get a --keyspace x --keyspace=x --json --json", "lock a --wait 1s -- job --wait 2s",
+        "access role create r --allow=a\tread --allow=b\tread", "get --help --json",
+    ])
+    func `the program accepts a repetition that drops nothing`(line: String) async throws {
+        let words = line.components(separatedBy: " ").map { $0.replacing("\t", with: " ") }
+        _ = try await Tenon.command(for: words)
+    }
+
+    @Test func `the refusal of a bare number names the unit`() {
+        for line in ["backup prune --from b --keep 30", "backup run --to b --keep 30"] {
+            let error = #expect(throws: (any Error).self) {
+                try Tenon.parseAsRoot(line.components(separatedBy: " "))
+            }
+            #expect(error.map { Tenon.message(for: $0).contains("with its unit") } == true)
+        }
+    }
+}
