@@ -41,8 +41,11 @@ struct GuardCommandTests {
             }
             try await cluster.succeed("approval", "cover", "export", "default")
             #expect(try await Binary.run(run + named).exitCode == 0)
+            let restore = ["restore", "--from", backup, "--keyspace", "default", "--into", "copy"]
+            #expect(
+                try await cluster.tenon(arguments: restore).errors.contains("--without-approvals"))
             let copy = try await cluster.tenon(
-                "restore", "--from", backup, "--keyspace", "default", "--into", "copy", "--dry-run")
+                arguments: restore + ["--without-approvals", "--dry-run"])
             #expect((copy.output + copy.errors).contains("approval cover export copy"))
             #expect(
                 try await cluster.tenon("approval", "off", "--dry-run").errors.contains(

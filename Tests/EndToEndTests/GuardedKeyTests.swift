@@ -85,7 +85,7 @@ struct GuardedKeyTests {
     private func restoreTheRest(into plain: TestCluster) async throws {
         _ = await Binary.shell("sed -i /^cards/d \(keys)")
         var command = ["restore", "--from", backup, "--keys", keys]
-        for remedy in [["--allow-plain"], ["--without", "cards"]] {
+        for remedy in [["--allow-plain"], ["--without", "cards"], ["--without-approvals"]] {
             #expect(
                 try await plain.tenon(arguments: command).errors.contains(
                     remedy.joined(separator: " ")))

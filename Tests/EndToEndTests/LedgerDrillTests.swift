@@ -56,7 +56,7 @@ struct LedgerDrillTests {
             try await cluster.succeed("backup", "run", "--to", backup, "--once")
         }
         try await TestCluster.with(nodes: 1) { cluster in
-            try await cluster.succeed("restore", "--from", backup)
+            try await cluster.succeed("restore", "--from", backup, "--skip-expired")
             try await withLedger(cluster) { ledger in
                 try await ledger.transfer(all[0])
                 try await compare(ledger)

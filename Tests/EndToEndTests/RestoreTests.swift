@@ -52,7 +52,7 @@ struct RestoreTests {
             #expect(refusal.contains("the backup is of this cluster"))
         }
         try await TestCluster.with(nodes: 1) { new in
-            try await new.succeed("restore", "--from", backup)
+            try await new.succeed("restore", "--from", backup, "--skip-expired")
             #expect(try await new.succeed("get", "--keyspace", "second", "a") == "1\n")
             #expect(try await new.succeed("tablet", "list").ranges(of: "default").count == 3)
             #expect(try await new.succeed("access", "list").contains("agent"))
@@ -68,7 +68,7 @@ struct RestoreTests {
                 try await Eventually.holds { try await new.tenon("get", "short").exitCode == 1 })
             try await new.succeed("get", "lasting")
             try await new.succeed("delete", "plain")
-            try await new.succeed("restore", "--from", backup, "--resume")
+            try await new.succeed("restore", "--from", backup, "--resume", "--skip-expired")
             #expect(try await new.succeed("get", "plain") == "1\n")
             try await new.succeed("put", "plain", "2")
             let refusal = try await new.failure("restore", "--from", backup, "--resume")

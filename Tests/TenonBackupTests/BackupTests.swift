@@ -118,6 +118,7 @@ import Testing
             default: await cluster.stop(at: nil)
             }
             _ = try? await agent.runRound()
+            #expect(await cluster.record?.check?.damage == nil)
             await target.fail(after: nil)
         }
         await cluster.stop(at: nil)
@@ -379,7 +380,7 @@ import Testing
         for (name, bytes) in await target.files where name != BackupLabel.name {
             var flipped = bytes.array
             flipped[flipped.count / 2] ^= 1
-            // Backups of earlier releases lack the files `newest` and `index`.
+            // Backups of earlier releases lack the files `newest`, `index` and `check`.
             for damage in [Bytes(flipped), foreign[1].value] + (name.contains("/") ? [nil] : []) {
                 try await target.set(name, to: damage)
                 #expect(try await Catalog(of: target).verify(in: target) != [], "\(name)")

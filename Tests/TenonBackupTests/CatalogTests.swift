@@ -39,6 +39,7 @@ import Testing
     @Test func `the manifests that a command reads do not grow with the backup's age`() async throws
     {
         let versions = try await run(rounds: 99)
+        _ = await target.takeManifestReads()
         let catalog = try await Catalog(.outline, of: target)
         #expect(await target.takeManifestReads() == 3)
         #expect(catalog.rounds == 99 && catalog.stretches.count == 10)
@@ -53,7 +54,9 @@ import Testing
 
     @Test func `a backup of an earlier release is restored, and gets an index`() async throws {
         let versions = try await run(rounds: 10)
-        for name in [RoundIndex.name, NewestRound.name] { try await target.remove(name) }
+        for name in [RoundIndex.name, NewestRound.name, CheckState.name] {
+            try await target.remove(name)
+        }
         try await restore(versions[9])
         let end = try await run(rounds: 1)[0]
         _ = await target.takeManifestReads()

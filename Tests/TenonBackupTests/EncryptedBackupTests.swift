@@ -93,7 +93,7 @@ import Testing
         var agent = try await agent()
         _ = try await agent.runRound()
         let (open, files) = (try await unlocked(), await target.files)
-        #expect(Set(files.keys.map { $0.prefix { $0 != "/" } }).count == 6)
+        #expect(Set(files.keys.map { $0.prefix { $0 != "/" } }).count == 7)
         for (name, file) in files where name != BackupLabel.name {
             #expect(try await open.read(name, from: 0, count: 1)?.count == 1, "\(name)")
             var accepted: [Int] = []

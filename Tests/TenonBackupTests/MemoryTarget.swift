@@ -11,13 +11,18 @@ actor MemoryTarget: BackupTarget {
     private var losesAnswer = false
     private var listedMax = Int.max
     private var manifestReads = 0
+    private var dataReads = 0
     private var allowsRemovals = true
 
     func forbidRemovals() { allowsRemovals = false }
+    func replaceAll(with files: [String: Bytes]) { self.files = files }
     func cutLists(after count: Int) { listedMax = count }
 
     /// Returns the number of manifests that were read since the last call.
     func takeManifestReads() -> Int { exchange(&manifestReads, with: 0) }
+
+    /// Returns the number of reads of data files since the last call.
+    func takeDataReads() -> Int { exchange(&dataReads, with: 0) }
 
     func fail(after changes: Int?, losingAnswer: Bool = false) {
         (changesLeft, losesAnswer) = (changes, losingAnswer)
@@ -44,6 +49,7 @@ actor MemoryTarget: BackupTarget {
 
     func read(_ name: String, from offset: Int, count: Int) -> Bytes? {
         if name.hasPrefix("manifests/") { manifestReads += 1 }
+        if name.hasPrefix("data/") { dataReads += 1 }
         return files[name].map { $0[min(offset, $0.count)..<min(offset + count, $0.count)] }
     }
 }

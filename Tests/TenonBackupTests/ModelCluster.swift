@@ -45,6 +45,7 @@ actor ModelCluster: BackupSource {
     private(set) var custody = KeyCustody()
     private var isHeld = false
     private var awaitsApproval = false
+    private var showsRules = true
     private(set) var audit: [AuditLog.Stored] = []
 
     init(seed: UInt64) {
@@ -251,7 +252,8 @@ actor ModelCluster: BackupSource {
         }
     }
 
-    func accessRules() -> AccessRules? { .founding }
+    func accessRules() -> AccessRules? { showsRules ? .founding : nil }
+    func denyRules() { showsRules = false }
     func backupKeys() throws -> [KeyRecord] {
         guard !awaitsApproval else { throw TenonError(.denied, .notApplied, "no approval") }
         return keys
@@ -259,7 +261,7 @@ actor ModelCluster: BackupSource {
     func note(_ place: BackupPlace) { custody.places = [place] }
     func placeHold() { isHeld = true }
     func requireApproval() { awaitsApproval = true }
-    func lastAuditNumber() -> UInt64? { audit.last?.number }
+    func lastAuditNumber() -> UInt64? { audit.last?.number ?? 0 }
 
     func auditRecords(from number: UInt64) -> [AuditLog.Stored] {
         Array(audit.filter { $0.number >= number }.prefix(3))

@@ -176,6 +176,12 @@ import Testing
         }
     }
 
+    @Test func `a list can begin after a name`() async throws {
+        let web = ModelWeb { _, _ in Self.page("z") }
+        #expect(try await web.target().list("f", after: "f/m") == ["f/z"])
+        #expect(await web.requests.last?.query.hasSuffix("&start-after=t%2Ff%2Fm") == true)
+    }
+
     @Test func `an expired token in the variables ends the agent`() async throws {
         let web = ModelWeb { request, elapsed in
             if elapsed > .zero { return .error(400, "ExpiredToken") }

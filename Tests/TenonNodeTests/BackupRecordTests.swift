@@ -63,6 +63,23 @@ import Testing
         #expect(cluster.direct(.backup(.progress(record)))?.contains("taken over") == true)
     }
 
+    @Test mutating func `the directory keeps the check of each backup`() throws {
+        let other = BackupRecord(name: "a", agent: "second", run: 2, interval: .seconds(2))
+        #expect(cluster.direct(.backup(.begin(other))) == nil)
+        #expect(RequestBody.direct(.backup(.progress(record))).logicVersion == .backups)
+        record.check = BackupCheck(at: Timestamp(7), damage: "data/1 is missing")
+        for order in [BackupOrder.begin(record), .progress(record)] {
+            #expect(try BackupOrder(decoding: order.encoded()) == order)
+            #expect(RequestBody.direct(.backup(order)).logicVersion == .safeDefaults)
+            #expect(cluster.direct(.backup(order)) == nil)
+        }
+        cluster.run(for: .seconds(1))
+        var writer = ByteWriter()
+        try #require(cluster.directory).encode(to: &writer)
+        var reader = ByteReader(Bytes(writer.take()))
+        #expect(try Directory(from: &reader).backups.map(\.check) == [nil, record.check])
+    }
+
     @Test mutating func `a dropped keyspace stays until the backup has its last changes`() throws {
         #expect(cluster.direct(.backup(.begin(record))) == nil)
         #expect(cluster.direct(.createKeyspace(name: "old", KeyspaceSettings())) == nil)

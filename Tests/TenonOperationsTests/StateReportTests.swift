@@ -113,10 +113,17 @@ import Testing
         #expect(StatusReport([], in: directory).table.contains("1 DIFFERED (such as tablet 2)"))
     }
 
-    @Test mutating func `a late backup and a failed verification need attention`() {
+    @Test mutating func `a late or damaged backup and a failed verification need attention`() {
         directory.backups = [BackupRecord(name: "b", agent: "a", run: 1, interval: .seconds(60))]
         #expect(evidence().backups.findings == ["b has no full copy."])
         directory.backups[0].completeThrough = Timestamp(Sample.time)
+        #expect(evidence().backups.findings == ["b has reported no check of its files."])
+        directory.backups[0].check = BackupCheck(
+            at: Timestamp(Sample.time), damage: "data/1 is missing")
+        #expect(evidence().status.verdict()?.findings.map(\.kind) == [.backupDamaged])
+        let claim = StateReport(evidence()).claims.first { $0.id == "backups" }
+        #expect(claim?.findings.first?.hasSuffix("data/1 is missing") == true)
+        directory.backups[0].check?.damage = nil
         #expect(evidence().backups.state.name == "ok")
         #expect(evidence(afterDays: 3).backups.findings == ["b is behind its schedule."])
         #expect(evidence(afterDays: 3).backups.statement == "The newest backup is 3 days old.")

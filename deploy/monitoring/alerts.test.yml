@@ -633,6 +633,23 @@ tests:
       - {series: 'tenon_backup_closed_timestamp_seconds{job="tenon",instance="n1",backup="main"}', values: '0x600 1x200'}
     alert_rule_test: [{alertname: TenonBackupIncomplete, eval_time: 13h, exp_alerts: []}]
 
+  - name: TenonBackupDamaged fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="backupDamaged"}', values: '1x5'}
+    alert_rule_test:
+      - alertname: TenonBackupDamaged
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon}
+            exp_annotations: {summary: 'A file of a backup is damaged or missing', runbook_url: 'Runbooks.md#a-backup-is-damaged'}
+  - name: TenonBackupDamaged is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="backupDamaged"}', values: '0x5'}
+    alert_rule_test: [{alertname: TenonBackupDamaged, eval_time: 3m, exp_alerts: []}]
+
   - name: TenonBackupKeyNotStored fires
     external_labels: {tenon_runbooks: Runbooks.md}
     interval: 1m

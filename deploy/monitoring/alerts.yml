@@ -299,6 +299,14 @@ groups:
           summary: 'The backup {{ $labels.backup }} has no full copy after 12 hours'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-backup-is-old'
 
+      - alert: TenonBackupDamaged
+        expr: max by (job) (tenon_findings{kind="backupDamaged"}) > 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: 'A file of a backup is damaged or missing'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-backup-is-damaged'
+
       - alert: TenonBackupKeyNotStored
         expr: max by (job) (tenon_backup_key_not_stored) == 1
         for: 15m

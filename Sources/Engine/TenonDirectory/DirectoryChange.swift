@@ -151,6 +151,7 @@ package struct DirectoryChange {
     mutating func put(_ backups: [BackupRecord]) {
         var writer = ByteWriter()
         writer.list(backups)
+        if backups.hasChecks { backups.encodeChecks(to: &writer) }
         put(.backups, writer)
     }
 

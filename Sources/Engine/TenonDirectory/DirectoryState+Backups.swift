@@ -3,8 +3,12 @@ import TenonWire
 
 /// The records of backups (Rule B1).
 extension DirectoryState {
-    /// The number of intervals without an order after which another agent may take over.
-    private static let silentIntervalsMax = 5
+    /// Decodes the value of ``DirectoryKey/backups``.
+    static func backups(from reader: inout ByteReader) throws(DecodingError) -> [BackupRecord] {
+        var records: [BackupRecord] = try reader.list("backups", atMost: BackupRecord.keptMax)
+        if !reader.isAtEnd { try records.readChecks(from: &reader) }
+        return records
+    }
 
     /// Returns all records after an order.
     func backups(after order: BackupOrder, at time: WallTime) throws(Refusal) -> [BackupRecord] {
@@ -36,8 +40,7 @@ extension DirectoryState {
             }
             return
         }
-        let vacantAt = old.reportedAt.later(by: old.interval * DirectoryState.silentIntervalsMax)
-        guard old.agent == new.agent || time >= vacantAt else {
+        guard old.agent == new.agent || old.isSilent(at: time) else {
             throw invalid(
                 "the backup \(old.name) has the agent \(old.agent): give another --name, or stop "
                     + "that agent and run `tenon backup end \(old.name)`")
@@ -50,6 +53,6 @@ extension DirectoryState {
             return false
         }
         if directory.encryption?.isDestroyed(tablet.keyspace) == true { return false }
-        return directory.backups.contains { $0.holds(at: time) && $0.heldFrom < drop }
+        return directory.backups.contains { $0.holds(drop, at: time) }
     }
 }

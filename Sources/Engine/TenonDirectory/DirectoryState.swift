@@ -109,8 +109,7 @@ package struct DirectoryState {
             delta.changed.custody = try record.read(KeyCustody.init(from:)) ?? KeyCustody()
         case .logic:
             delta.changed.logic = try record.read(ClusterLogic.init(from:)) ?? ClusterLogic(.first)
-        case .backups:
-            delta.changed.backups = try record.list("backups", atMost: BackupRecord.keptMax)
+        case .backups: delta.changed.backups = try record.read(Self.backups(from:)) ?? []
         case .event(let number):
             events.removeAll { $0.key == number }
             guard let value, var event = try record.read(AuditEvent.init(from:)) else { return }

@@ -8,6 +8,8 @@ package struct BackupRecord: Hashable, Sendable {
     /// The longest time for which a record holds history. Otherwise, a dead agent would fill the
     /// disks of the cluster.
     package static let holdMax = TimeSpan.seconds(3_600)
+    /// The number of intervals without an order after which an agent counts as gone.
+    private static let silentIntervalsMax = 5
 
     package var name: String
     /// The host of the agent and its target. An agent with the same text is its successor.
@@ -22,6 +24,9 @@ package struct BackupRecord: Hashable, Sendable {
     package var completeThrough = Timestamp.zero
     /// The time of the agent's last order. The directory sets this time.
     package var reportedAt = WallTime(milliseconds: 0)
+    /// The agent's last check of its files; nil if it has reported none. Released programs read
+    /// lists of records, so the checks have their own places in the layouts.
+    package var check: BackupCheck?
 
     package init(name: String, agent: String, run: UInt64, interval: TimeSpan) {
         self.name = name
@@ -33,6 +38,60 @@ package struct BackupRecord: Hashable, Sendable {
     /// Whether the record still holds history at `time`.
     package func holds(at time: WallTime) -> Bool {
         heldFrom >= Timestamp(time).earlier(by: BackupRecord.holdMax)
+    }
+
+    /// Whether the agent still has to copy changes before `version`, and the cluster keeps them.
+    package func holds(_ version: Timestamp, at time: WallTime) -> Bool {
+        holds(at: time) && heldFrom < version
+    }
+
+    /// Whether the agent has not reported for so long that another agent may take over.
+    package func isSilent(at time: WallTime) -> Bool {
+        time >= reportedAt.later(by: interval * BackupRecord.silentIntervalsMax)
+    }
+}
+
+/// The result of an agent's check of its files (Rule B5).
+package struct BackupCheck: Hashable, Sendable, WireValue {
+    /// The version of the round after which the agent has looked for missing files.
+    package var version: Timestamp
+    /// A file that is damaged or missing, for people; nil if the agent knows none.
+    package var damage: String?
+
+    package init(at version: Timestamp, damage: String?) {
+        self.version = version
+        self.damage = damage
+    }
+
+    /// Layout: version 8 · (flag 1, damage).
+    package func encode(to writer: inout ByteWriter) {
+        writer.identifier(version)
+        writer.flag(damage != nil)
+        damage?.encode(to: &writer)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodingError) {
+        version = try reader.identifier(Timestamp.self)
+        damage = try reader.flag("damage") ? String(from: &reader) : nil
+    }
+}
+
+extension [BackupRecord] {
+    /// Whether the checks need a place, which they get only from logic version 7 on.
+    package var hasChecks: Bool { contains { $0.check != nil } }
+
+    /// Layout: (flag 1, check) for each record.
+    package func encodeChecks(to writer: inout ByteWriter) {
+        for record in self {
+            writer.flag(record.check != nil)
+            record.check?.encode(to: &writer)
+        }
+    }
+
+    package mutating func readChecks(from reader: inout ByteReader) throws(DecodingError) {
+        for place in indices {
+            if try reader.flag("check") { self[place].check = try BackupCheck(from: &reader) }
+        }
     }
 }
 
@@ -71,18 +130,29 @@ package enum BackupOrder: Hashable, Sendable {
     case progress(BackupRecord)
     /// Deletes the record with this name.
     case end(String)
+
+    /// The logic version that must be in force for this order (Rule U1).
+    var logicVersion: LogicVersion {
+        switch self {
+        case .begin(let record), .progress(let record):
+            record.check == nil ? .backups : .safeDefaults
+        case .end: .backups
+        }
+    }
 }
 
 extension BackupOrder: WireValue {
-    /// Layout: kind 1 · record or name.
+    /// Layout: kind 1 · record or name · the check, in the kinds 4 and 5.
     package func encode(to writer: inout ByteWriter) {
         switch self {
         case .begin(let record):
-            writer.uint8(1)
+            writer.uint8(record.check == nil ? 1 : 4)
             record.encode(to: &writer)
+            record.check?.encode(to: &writer)
         case .progress(let record):
-            writer.uint8(2)
+            writer.uint8(record.check == nil ? 2 : 5)
             record.encode(to: &writer)
+            record.check?.encode(to: &writer)
         case .end(let name):
             writer.uint8(3)
             writer.lengthPrefixed(name)
@@ -94,6 +164,10 @@ extension BackupOrder: WireValue {
         case 1: self = .begin(try BackupRecord(from: &reader))
         case 2: self = .progress(try BackupRecord(from: &reader))
         case 3: self = .end(try reader.name())
+        case let kind where kind == 4 || kind == 5:
+            var record = try BackupRecord(from: &reader)
+            record.check = try BackupCheck(from: &reader)
+            self = kind == 4 ? .begin(record) : .progress(record)
         case let kind: throw .unknownKind(field: "backup order", value: UInt64(kind))
         }
     }

@@ -106,7 +106,7 @@ package struct Directory: Hashable, Sendable {
     ///     logic versions 4 · later fields (backup count 4 · backups · drop count 4 · drops ·
     ///     the options of each keyspace · safeguards · encryption · verification · comparison ·
     ///     the other addresses of each node · repair · the later part of the safeguards · custody ·
-    ///     obstacles)
+    ///     obstacles · the checks of the backups)
     package func encode(to writer: inout ByteWriter) {
         writer.identifier(cluster)
         writer.identifier(epoch)
@@ -131,7 +131,8 @@ package struct Directory: Hashable, Sendable {
             safeguards.encode(to: &$0)
             $0.flag(encryption != nil)
             encryption?.encode(to: &$0)
-            let hasCustody = !custody.isEmpty || !obstacles.isEmpty
+            let hasObstacles = !obstacles.isEmpty || backups.hasChecks
+            let hasCustody = !custody.isEmpty || hasObstacles
             let hasSafeguards = safeguards.hasLaterPart || hasCustody
             let hasRepair = repair != RepairRecord() || hasSafeguards
             let hasAddresses = hasRepair || nodes.contains { !$0.otherAddresses.isEmpty }
@@ -143,7 +144,8 @@ package struct Directory: Hashable, Sendable {
             if hasRepair { repair.encode(to: &$0) }
             if hasSafeguards { safeguards.encodeLaterPart(to: &$0) }
             if hasCustody { custody.encode(to: &$0) }
-            if !obstacles.isEmpty { $0.list(obstacles) }
+            if hasObstacles { $0.list(obstacles) }
+            if backups.hasChecks { backups.encodeChecks(to: &$0) }
         }
     }
 
@@ -193,6 +195,7 @@ package struct Directory: Hashable, Sendable {
         if !later.isAtEnd { try safeguards.readLaterPart(from: &later) }
         if !later.isAtEnd { custody = try KeyCustody(from: &later) }
         if !later.isAtEnd { obstacles = try later.list("obstacles", atMost: MoveObstacle.keptMax) }
+        if !later.isAtEnd { try backups.readChecks(from: &later) }
     }
 }
 

@@ -132,7 +132,8 @@ extension RequestBody {
         switch self {
         case .keys(.beginExport), .keys(.confirmExport), .direct(.key(.custody)): .combining
         case .keys, .direct(.key): .aging
-        case .backup, .direct(.backup): .backups
+        case .backup: .backups
+        case .direct(.backup(let order)): order.logicVersion
         case .direct(.repair): .combining
         case .direct(.forced): .judging
         case .compact, .lifetime: .aging

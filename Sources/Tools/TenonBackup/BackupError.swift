@@ -16,4 +16,10 @@ package struct BackupError: Error, Hashable, Sendable, CustomStringConvertible {
         self.kind = kind
         self.description = description
     }
+
+    /// The agent may not read the access rules or the audit log.
+    static let noAuditor = BackupError(
+        .refused,
+        "a backup needs the role auditor for the access rules and the audit log: run `tenon access "
+            + "grant PRINCIPAL auditor`, or leave both out with --without-access-rules")
 }

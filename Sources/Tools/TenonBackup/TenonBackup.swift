@@ -30,6 +30,8 @@
 //
 // - A manifest is written after its files. So the agent can die at any step.
 // - A second replica confirms the values of each part by their digest (Rule B1).
+// - A damaged file makes the agent copy all values that may depend on it (Rule B5).
+// - Restored values have higher versions than the last round (Rule B6).
 // - A restore checks all needed files before its first write, and reads all data back at the end.
 // - A restore never replaces a value that differs from the backup.
 // - A backup is encrypted as a whole, or not at all (Rule B2).

@@ -12,7 +12,7 @@ package struct Finding: Hashable, Sendable {
         case stopped
         /// A keyspace serves, but lacks copies or misses its policy.
         case atRisk
-        /// A node has a problem.
+        /// A node or a backup has a problem.
         case warning
     }
 
@@ -23,6 +23,7 @@ package struct Finding: Hashable, Sendable {
         case tooFewCopies, policyMissed, moveBlocked
         case nodeSilent, nodeSlow, linkMissing, replicaDamaged, faultInjection
         case clockWrong, clockStopped, timeAhead
+        case backupDamaged
         /// A warning of a node about itself or the rules.
         case node(NodeWarning.Kind)
 
@@ -31,7 +32,7 @@ package struct Finding: Hashable, Sendable {
                 .noMajority, .noSecondSite, .disksFull, .disksStalled, .copiesUnusable, .noLeader,
                 .noTime, .notStarted, .restoring, .quotaReached, .tooFewCopies, .policyMissed,
                 .moveBlocked, .nodeSilent, .nodeSlow, .linkMissing, .replicaDamaged,
-                .faultInjection, .clockWrong, .clockStopped, .timeAhead,
+                .faultInjection, .clockWrong, .clockStopped, .timeAhead, .backupDamaged,
             ] + NodeWarning.Kind.allCases.filter { $0 != .quota }.map(Kind.node)
     }
 
@@ -70,7 +71,7 @@ extension Finding.Kind {
             .stopped
         case .tooFewCopies, .policyMissed, .moveBlocked: .atRisk
         case .nodeSilent, .nodeSlow, .linkMissing, .replicaDamaged, .faultInjection, .clockWrong,
-            .clockStopped, .timeAhead, .node:
+            .clockStopped, .timeAhead, .backupDamaged, .node:
             .warning
         }
     }
@@ -96,6 +97,7 @@ extension Finding.Kind {
         case .faultInjection: "fault-injection-is-enabled"
         case .clockWrong, .clockStopped: "a-clock-is-wrong"
         case .timeAhead: "the-cluster-time-is-ahead"
+        case .backupDamaged: "a-backup-is-damaged"
         case .node(.predictedFailure): "a-disk-is-slow"
         case .node(.diskFull): "a-disk-fills-up"
         case .node(.memory): "memory-is-short"

@@ -14,7 +14,7 @@ package struct Verdict: Sendable {
     init(_ directory: Directory, _ check: TopologyCheck, _ nodes: [StatusReport.Node]) {
         let keyspaces = KeyspaceFindings(directory, check, nodes.compactMap(\.status)).all
         let ofNodes = NodeFindings(directory: directory, lost: check.down, nodes: nodes)
-        let all = Self.merged(keyspaces + ofNodes.all)
+        let all = Self.merged(keyspaces + ofNodes.all + directory.backupFindings)
         findings = Finding.Severity.allCases.flatMap { severity in
             all.filter { $0.kind.severity == severity }
         }

@@ -133,6 +133,7 @@ struct MixedRound {
             let name = "restored-\(stage.journal.nextTick())"
             var options = Restore.Options()
             (options.version, options.keyspace) = (version, (calls.keyspace.name, name))
+            options.expiry = .skip
             _ = try await Restore(from: target, to: client, options).run()
             return name
         }

@@ -1,5 +1,5 @@
 import TenonClient
-package import TenonCore
+import TenonCore
 import TenonSecurity
 import TenonWire
 
@@ -7,64 +7,17 @@ import TenonWire
 ///
 /// All durable state is in the target, so a new agent continues where the last manifest ends.
 package struct BackupAgent {
-    package struct Settings: Sendable {
-        /// The name of a new backup. An existing backup keeps its name.
-        package var name = "main"
-        /// The name of the agent's host. With the target, it identifies the agent.
-        package var host = ""
-        /// Whether the agent makes a single backup. It then has a record of its own, and leaves the
-        /// record of a regular agent alone.
-        package var isOnce = false
-        /// The time between two rounds.
-        package var every = TimeSpan.seconds(60)
-        /// The age at which the values of a range are copied again.
-        package var fullEvery = TimeSpan.days(1)
-        /// The time for which versions stay restorable; nil to keep all rounds.
-        package var keep: TimeSpan?
-        /// The rate of the copy; 0 for no limit.
-        package var bytesPerSecond: UInt64 = 50 << 20
-        /// The size at which a file ends, in bytes.
-        var fileBytes = 8 << 20
-        /// The size of the values after which a second replica confirms them, in bytes. A round can
-        /// end at each of these points.
-        var chunkBytes: UInt64 = 16 << 20
-        /// The size of a page from which the agent reads the next pages at the same time, in bytes.
-        /// After a smaller page, changes are rare, and most ranges would be empty.
-        var densePageBytes: UInt64 = 16 << 10
-        /// The size at which a file with audit records ends, in bytes.
-        var auditFileBytes = 256 << 10
-        /// The number of rounds after which the index is replaced.
-        var roundsPerIndex = 64
-
-        package init() {}
-    }
-
-    /// The result of a round.
-    package struct Report: Sendable {
-        package var through: Timestamp
-        /// The size of the round's parts, in bytes.
-        package var bytes: Int
-        /// Whether the round can be restored.
-        package var isComplete: Bool
-        /// Whether values are left to copy, so that the next round should begin at once.
-        package var isCut: Bool
-        package var problems: [String]
-        /// The warning if no export and no recovery key opens the round.
-        package var keyWarning: String?
-    }
-
     /// The name of the record of a single backup.
     private static let onceName = "once"
     /// The number of tablets that are asked for their version at the same time.
     private static let questionsMax = 512
-    /// The longest time for which rounds share a file with settings.
-    private static let settingsAgeMax = TimeSpan.seconds(3_600)
 
     private let source: any BackupSource
     /// The target, with the cluster's keys as of the last round.
     private var target: any BackupTarget
     private var audit: AuditCopier
     private var escrow: KeyEscrow
+    private var check: FileCheck
     private let settings: Settings
     private var catalog: Catalog
     /// Whether a failed write may have left a manifest that the catalog lacks.
@@ -74,8 +27,6 @@ package struct BackupAgent {
     private var directoryVersion = Timestamp.zero
     /// The keyspaces whose changes need several lanes.
     private var busy: Set<KeyspaceID> = []
-    /// Whether the agent may read the access rules, so that the backup contains them.
-    package let copiesRules: Bool
 
     /// Reads the target, and takes over the backup's record in the directory.
     package init(from source: any BackupSource, to target: any BackupTarget, _ settings: Settings)
@@ -86,20 +37,21 @@ package struct BackupAgent {
         escrow = KeyEscrow(host: settings.host)
         let directory = try await source.describe(notBefore: Timestamp(1))
         try directory.requireBackups()
+        if settings.copiesRules { try await source.requireAuditor(in: directory) }
         let target = try await BackupAgent.unlock(target, for: directory, of: source)
         self.target = target
         catalog = try await Catalog(.outline, of: target)
         try BackupAgent.require(catalog.cluster, in: target, is: directory.cluster)
         try BackupAgent.require(directory.epoch, isNotBefore: catalog)
         let name = catalog.label?.name ?? settings.name
-        copiesRules = try await source.accessRules() != nil
+        check = FileCheck(settings, continuing: catalog.checkState)
         record = BackupRecord(
             name: settings.isOnce ? BackupAgent.onceName : name,
             agent: "\(settings.host):\(target)",
             run: UInt64.random(in: 1...UInt64.max), interval: settings.every)
         // Without its earlier progress, the record would silence the alert about an old backup.
         record.completeThrough = catalog.windows().last?.upperBound ?? .zero
-        if let newest = catalog.manifests.last { noteProgress(at: newest) }
+        if let newest = catalog.manifests.last { noteProgress(at: newest, in: directory) }
         directoryVersion = try await source.send(.begin(record))
         guard catalog.label == nil else { return }
         do {
@@ -177,7 +129,9 @@ package struct BackupAgent {
 
     /// Copies the new audit records. Returns the problems, because the round is whole without them.
     private mutating func copyAuditLog(after round: Round) async -> [String] {
-        guard copiesRules, let keyspace = round.directory.keyspace(named: AuditKeys.keyspace) else {
+        guard settings.copiesRules,
+            let keyspace = round.directory.keyspace(named: AuditKeys.keyspace)
+        else {
             return []
         }
         do {
@@ -238,33 +192,72 @@ package struct BackupAgent {
         catalog.append(manifest, named: name)
         busy = round.busy(after: manifest.parts)
         var upkeepProblems = await publish(name) + escrow.problems
-        noteProgress(at: manifest)
+        var flaws = try await checkFiles()
+        noteProgress(at: manifest, in: round.directory)
         directoryVersion = try await source.send(.progress(record))
-        upkeepProblems += await copyAuditLog(after: round)
+        flaws += await copyAuditLog(after: round)
+        do {
+            try await check.save(after: name, auditFile: audit.lastFile, to: target)
+        } catch {
+            upkeepProblems.append("\(error)")
+        }
         if !outcome.isCut, manifest.parts.contains(where: \.isBase) { escrow.checkAgain() }
         // Only new values make old rounds obsolete.
-        if let keep = settings.keep, !escrow.sparesOldRounds,
-            manifest.parts.contains(where: \.isBase)
-        {
-            let obsolete = catalog.obsoleteRounds(keeping: keep)
-            // A hold may have begun during the round (Rule H1).
-            let safeguards = try await source.describe(notBefore: directoryVersion).safeguards
-            if obsolete > 0, let obstacle = safeguards.obstacle(toPruningAfter: keep) {
-                upkeepProblems.append(obstacle)
-            } else if !outcome.isCut || obsolete >= settings.roundsPerIndex {
-                // A removal lists all files, so during a full backup it waits for many rounds.
-                do {
-                    try await catalog.remove(rounds: obsolete, from: target)
-                } catch let error as BackupError where error.kind == .damaged {
-                    upkeepProblems.append(error.description)
-                }
-            }
+        if manifest.parts.contains(where: \.isBase) {
+            upkeepProblems += try await removeOldRounds(isCut: outcome.isCut)
         }
+        let beginsAgain = check.isBroken(catalog) && check.damage?.round != round.damagedRound
         let silent = round.silent.sorted().map { "tablet \($0) does not answer" }
         return Report(
             through: round.through, bytes: manifest.dataFiles.reduce(0) { $0 + $1.bytes },
-            isComplete: record.completeThrough == round.through, isCut: outcome.isCut,
-            problems: silent + outcome.problems + upkeepProblems, keyWarning: keyWarning)
+            isComplete: record.completeThrough == round.through,
+            isCut: outcome.isCut || beginsAgain,
+            problems: flaws + silent + outcome.problems + upkeepProblems, isWhole: flaws.isEmpty,
+            keyWarning: keyWarning)
+    }
+
+    /// Checks the next files. Returns the problems, because the rounds continue despite them.
+    private mutating func checkFiles() async throws -> [String] {
+        var problems: [String] = []
+        do {
+            if try await check.reviewDamage(with: RoundInspector(catalog: catalog, target: target))
+            {
+                try await readCatalogAgain()
+            }
+            try await check.step(with: RoundInspector(catalog: catalog, target: target))
+        } catch let error as BackupError {
+            problems.append("the files are not checked: \(error)")
+        }
+        guard let damage = check.damage else { return problems }
+        let effect =
+            check.isBroken(catalog)
+            ? "a full backup begins" : "some earlier times cannot be restored"
+        return problems + ["\(damage.text), so \(effect): see `tenon backup verify`"]
+    }
+
+    /// Removes the rounds that `--keep` does not need. Returns the obstacles.
+    ///
+    /// - Parameter isCut: whether a full backup is under way.
+    private mutating func removeOldRounds(isCut: Bool) async throws -> [String] {
+        // While the last round is broken, the old rounds may be the only whole ones (Rule B5).
+        guard let keep = settings.keep, !escrow.sparesOldRounds, !check.isBroken(catalog) else {
+            return []
+        }
+        let obsolete = catalog.obsoleteRounds(keeping: keep)
+        // A hold may have begun during the round (Rule H1).
+        let safeguards = try await source.describe(notBefore: directoryVersion).safeguards
+        if obsolete > 0, let obstacle = safeguards.obstacle(toPruningAfter: keep) {
+            return [obstacle]
+        }
+        // A removal lists all files, so during a full backup it waits for many rounds.
+        guard obsolete > 0, !isCut || obsolete >= settings.roundsPerIndex else { return [] }
+        do {
+            try await catalog.requireWholeEnd(in: target)
+            try await catalog.remove(rounds: obsolete, from: target)
+            return []
+        } catch let error as BackupError where error.kind == .damaged {
+            return [error.description]
+        }
     }
 
     private var keyWarning: String? {
@@ -341,7 +334,8 @@ package struct BackupAgent {
             silent: Set(zip(tablets, versions).filter { $1 == nil }.map(\.0.id)), through: through,
             files: RoundFiles(
                 of: through, run: record.run, fileBytes: settings.fileBytes, in: target),
-            pace: Pace(bytesPerSecond: settings.bytesPerSecond), deadline: deadline, busy: busy)
+            pace: Pace(bytesPerSecond: settings.bytesPerSecond), deadline: deadline, busy: busy,
+            damagedRound: check.damage?.round ?? .zero)
     }
 
     /// Whether the backup needs no more of a dropped keyspace. The directory lists such a keyspace
@@ -358,7 +352,9 @@ package struct BackupAgent {
     }
 
     private func manifest(of round: Round, parts: [Part]) async throws -> Manifest {
-        let content = ClusterSettings(round.directory, rules: try await source.accessRules())
+        let rules = settings.copiesRules ? try await source.accessRules() : nil
+        guard rules != nil || !settings.copiesRules else { throw BackupError.noAuditor }
+        let content = ClusterSettings(round.directory, rules: rules)
         let present = try await source.describe(notBefore: .zero)
         guard present.epoch == round.directory.epoch else {
             throw TenonError(.unavailable, .notApplied, "a recovery has interrupted the round")
@@ -386,7 +382,8 @@ package struct BackupAgent {
 
     /// Returns a file with the settings: the file of a recent round, or else a new file.
     private func file(with settings: Bytes, in round: Round) async throws -> StoredFile {
-        let oldest = round.through.earlier(by: BackupAgent.settingsAgeMax)
+        let oldest = max(
+            round.through.earlier(by: Manifest.settingsAgeMax), round.damagedRound.next)
         if let last = catalog.manifests.last?.settings,
             last.sha256 == settings.sha256.hexadecimalText,
             Timestamp(inName: last.name) ?? .zero >= oldest
@@ -396,8 +393,8 @@ package struct BackupAgent {
         return try await round.files.write(settings)
     }
 
-    /// Brings the record up to date with the newest manifest.
-    private mutating func noteProgress(at newest: Manifest) {
+    /// Brings the record up to date with the newest manifest, and with the check of the files.
+    private mutating func noteProgress(at newest: Manifest, in directory: Directory) {
         func coverage(of keyspace: Manifest.Keyspace) -> Coverage {
             catalog.coverages[keyspace.id] ?? Coverage()
         }
@@ -408,7 +405,9 @@ package struct BackupAgent {
         record.heldFrom = ends.filter { $0 >= oldest }.min() ?? newest.through
         let living = newest.keyspaces.filter { $0.exists(at: newest.through) }
         let complete = living.map { coverage(of: $0).window?.upperBound ?? .zero }.min() ?? .zero
-        record.completeThrough = max(record.completeThrough, complete)
+        record.completeThrough =
+            check.isBroken(catalog) ? .zero : max(record.completeThrough, complete)
+        record.check = directory.logic.inForce >= .safeDefaults ? check.result : nil
     }
 }
 

@@ -54,6 +54,18 @@ extension TenonClient: BackupSource {
     }
 }
 
+extension BackupSource {
+    /// Throws if the cluster denies the access rules or the audit log.
+    func requireAuditor(in directory: Directory) async throws {
+        guard try await accessRules() != nil else { throw BackupError.noAuditor }
+        // An audit log that does not answer must not keep the agent from copying data.
+        guard directory.keyspace(named: AuditKeys.keyspace) != nil,
+            let isDenied = try? await lastAuditNumber() == nil
+        else { return }
+        if isDenied { throw BackupError.noAuditor }
+    }
+}
+
 extension TenonError {
     /// Whether a later attempt fails in the same way, until a person acts.
     var isLasting: Bool { [.denied, .invalid, .cancelled].contains(kind) }

@@ -39,6 +39,9 @@ struct Round: Sendable {
     let deadline: ContinuousClock.Instant
     /// The keyspaces with so many changes that several lanes copy them.
     let busy: Set<KeyspaceID>
+    /// The newest round with a damaged file; zero if none has one. All values up to this version
+    /// are copied again (Rule B5).
+    let damagedRound: Timestamp
 
     /// Returns ``busy`` for the round after this one.
     ///
@@ -96,11 +99,11 @@ struct Round: Sendable {
         }
     }
 
-    /// Returns the ranges whose values are too old.
+    /// Returns the ranges whose values are too old, or may depend on a damaged file.
     private func dueRanges(of keyspaces: [KeyspaceID], _ coverages: [KeyspaceID: Coverage])
         -> [Lanes.Range]
     {
-        let oldest = through.earlier(by: settings.fullEvery)
+        let oldest = max(through.earlier(by: settings.fullEvery), damagedRound.next)
         func isDue(_ chain: Coverage.Chain?) -> Bool {
             chain.map { $0.through == through && $0.baseVersion < oldest } ?? false
         }

@@ -55,17 +55,21 @@ package struct AuditArchive: Sendable {
         }
     }
 
-    /// Returns a line for each file that is damaged, or missing between two others.
-    func problems() async throws -> [String] {
+    /// Returns a line for each file that is damaged, or missing after another.
+    ///
+    /// - Parameter last: the last file that the agent has written; nil if unknown.
+    func problems(through last: AuditFile.Place?) async throws -> [String] {
         let all = try await places()
-        return try await Array(all.indices).map(width: Catalog.readsMax) { number -> String? in
+        let end = last.flatMap { all.contains($0) ? nil : "\(target)/\($0.path) is missing" }
+        let inner = try await Array(all.indices).map(width: Catalog.readsMax) { number -> String? in
             do {
                 _ = try await checkedFile(at: all[number], after: all[..<number].last)
                 return nil
             } catch let error as BackupError where error.kind == .damaged {
                 return error.description
             }
-        }.compactMap(\.self)
+        }
+        return (inner + [end]).compactMap(\.self)
     }
 
     /// Lists the files, the oldest first.

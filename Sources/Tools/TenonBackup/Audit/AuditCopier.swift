@@ -10,6 +10,9 @@ struct AuditCopier {
 
     init(fileBytes: Int) { self.fileBytes = fileBytes }
 
+    /// The place of the last file that the target has; nil if unknown.
+    var lastFile: AuditFile.Place? { last.flatMap { $0.records.isEmpty ? nil : $0.place } }
+
     /// Copies the records up to the present end of the log. A long log takes several calls, so
     /// that it does not delay the next round.
     ///
@@ -18,7 +21,7 @@ struct AuditCopier {
         from source: any BackupSource, in epoch: Epoch, to target: any BackupTarget,
         until deadline: ContinuousClock.Instant?
     ) async throws {
-        guard let head = try await source.lastAuditNumber() else { return }
+        guard let head = try await source.lastAuditNumber() else { throw BackupError.noAuditor }
         var file = try await takeLastFile(of: epoch, in: target)
         var bytes = file.records.reduce(0) { $0 + $1.wrappedValue.count }
         var isStored = true

@@ -16,10 +16,13 @@ extension Catalog {
         // These files come before the list, because an agent may add a round meanwhile.
         let newest = try await NewestRound.read(from: target, damaged: &damaged)
         let index = try await RoundIndex.read(from: target, damaged: &damaged)
+        let checks = try await CheckState.read(from: target, damaged: &damaged)
+        checkState = checks
         let listed = try await target.list(Manifest.folder).filter {
             $0.hasSuffix(".json") && Timestamp(inName: $0) != nil
         }
-        if let name = newest?.manifest, name > listed.last ?? "" {
+        let named = [newest?.manifest, checks?.lastManifest].compactMap(\.self)
+        if let name = named.max(), name > listed.last ?? "" {
             try await noteUnlisted(name, in: target)
         }
         var rest = listed[...]

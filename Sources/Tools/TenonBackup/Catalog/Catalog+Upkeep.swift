@@ -7,16 +7,19 @@ extension Catalog {
     /// Reads all files, and compares them with their manifests and with the digests of the second
     /// replicas. Returns the problems.
     ///
-    /// - Parameter progress: receives the number of rounds that are checked.
-    package func verify(in target: any BackupTarget, progress: (Int) -> Void = { _ in })
-        async throws -> [String]
-    {
+    /// - Parameters:
+    ///   - needsRules: whether a last round without access rules is a problem.
+    ///   - progress: receives the number of rounds that are checked.
+    package func verify(
+        in target: any BackupTarget, needsRules: Bool = true, progress: (Int) -> Void = { _ in }
+    ) async throws -> [String] {
         precondition(detail == .files, "a catalog with \(detail) names no files")
         var problems = damaged.map {
             lockedFiles.contains($0)
                 ? "\(target)/\(problem(with: $0))"
                 : "\(target)/\($0) is damaged, missing, or from another cluster"
         }
+        problems += lostRounds.map { Catalog.problem(withRound: $0, in: target) }
         for start in stride(from: 0, to: rounds, by: Catalog.readsMax) {
             let batch = start..<min(start + Catalog.readsMax, rounds)
             problems += try await Array(batch).map(width: 4) {
@@ -24,14 +27,20 @@ extension Catalog {
             }.joined()
             progress(batch.upperBound)
         }
-        problems += try await AuditArchive(in: target).problems()
+        problems += try await AuditArchive(in: target).problems(through: checkState?.lastAuditFile)
         if let newest, windows().last?.upperBound != newest {
             problems.append("the last round cannot be restored: \(missing(newest, of: nil))")
         }
         guard problems.isEmpty, let last = manifests.last else { return problems }
         let settings = try await last.readSettings(from: target)
+        guard settings.rules != nil || !needsRules else {
+            return [
+                "the last round has no access rules: give the agent the role auditor, or accept this "
+                    + "with --without-access-rules"
+            ]
+        }
         do {
-            try settings.requireRestorableRules(at: max(.now, last.through.wallTime))
+            try settings.requireRestorableRules(at: last.through.wallTime)
             return []
         } catch {
             return ["the access rules cannot be restored: \(error)"]
@@ -98,6 +107,22 @@ extension Catalog {
             coverage(of: $0.id, upTo: oldest).spans.compactMap(\.chain?.base.manifest)
         }
         return stretches[..<bases.reduce(start, min)].reduce(0) { $0 + $1.rounds }
+    }
+
+    /// Throws if the last round may need a damaged or missing file. Old rounds may then be the only
+    /// whole ones (Rule B5).
+    package func requireWholeEnd(in target: any BackupTarget) async throws {
+        var damage = checkState?.damage.flatMap { $0.round >= firstNeeded ? $0 : nil }
+        let inspector = RoundInspector(catalog: self, target: target)
+        if damage == nil,
+            case .failure(let found) = try await inspector.survey(names(from: firstNeeded))
+        {
+            damage = found
+        }
+        guard let damage else { return }
+        throw BackupError(
+            .damaged,
+            "\(damage.text), so no round was removed: let the agent make a full backup first")
     }
 
     /// Removes the oldest rounds, and the files that failed rounds have left before them.

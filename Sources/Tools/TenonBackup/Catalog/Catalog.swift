@@ -27,6 +27,8 @@ package struct Catalog: Sendable {
     var lockedFiles: Set<String> = []
     /// The keys of keyspaces that the reader lacks. Their parts restore nothing.
     var lockedKeys: Set<KeyID> = []
+    /// The state of the agent's checks when the catalog was read; nil if the target has none.
+    var checkState: CheckState?
     /// The coverage of the keyspaces by the parts of the newest epoch.
     private(set) var coverages: [KeyspaceID: Coverage] = [:]
     private var windowsOfKeyspaces: [KeyspaceID: [ClosedRange<Timestamp>]] = [:]
@@ -59,6 +61,9 @@ package struct Catalog: Sendable {
 
     /// The keyspaces that were destroyed. No restore brings them back, at any version (Rule B2).
     var destroyed: Set<KeyspaceID> { Set((manifests.last?.destroyed ?? []).map(\.wrappedValue)) }
+
+    /// A damaged or missing file that the agent has found, for people.
+    package var knownDamage: String? { checkState?.damage?.text }
 
     /// The size of all parts, in bytes.
     package var bytes: Int { stretches.reduce(0) { $0 &+ $1.bytes } }

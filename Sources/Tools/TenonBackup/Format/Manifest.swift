@@ -43,6 +43,8 @@ package struct Manifest: Codable, Hashable, Sendable {
     static let folder = "manifests"
     /// The largest manifest, in bytes.
     static let bytesMax = 64 << 20
+    /// The longest time for which rounds share a file with settings.
+    static let settingsAgeMax = TimeSpan.seconds(3_600)
 
     var release = Release.version
     @Stored var cluster: ClusterID

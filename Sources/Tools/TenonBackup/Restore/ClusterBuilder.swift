@@ -134,7 +134,8 @@ struct ClusterBuilder {
             return try ClusterModel(
                 directory, rules: report.rules, at: report.time, sender: credential)
         } catch let error as TenonError where error.kind == .denied && rules == nil {
-            return try ClusterModel(directory, rules: .founding, at: .now, sender: nil)
+            let now = try await client.timeAndLogic(timeout: nil).time
+            return try ClusterModel(directory, rules: .founding, at: now, sender: nil)
         }
     }
 

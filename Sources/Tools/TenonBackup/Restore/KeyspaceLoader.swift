@@ -3,7 +3,7 @@ import TenonCore
 import TenonText
 
 /// Writes the records of a plan to a keyspace, and compares the keyspace with the plan.
-struct KeyspaceLoader {
+struct KeyspaceLoader: Sendable {
     /// The result of a comparison.
     struct Comparison {
         var records = 0
@@ -19,14 +19,31 @@ struct KeyspaceLoader {
         var hasForeignData = false
     }
 
-    /// The largest difference between the clock of this machine and the cluster's time.
+    /// The largest difference between the client's estimate and the time of a tablet.
     private static let clockErrorMax = TimeSpan.seconds(5)
 
     let plan: RestorePlan
     let target: any BackupTarget
+    let client: TenonClient
     let keyspace: Keyspace
+    /// The bound for the versions of the written values; nil for none.
+    let floor: VersionFloor?
+    /// Whether the values get their lifetimes.
+    let keepsLifetimes: Bool
     /// Whether the keyspace is under a legal hold, so that it keeps overdue values (Rule H1).
     var isHeld = false
+    /// Whether the keyspace was under a hold at the plan's version.
+    var wasHeld = false
+
+    /// Whether values that are due stay out of the keyspace.
+    private var omitsOverdue: Bool { keepsLifetimes && !isHeld }
+
+    /// Whether a load at `now` would leave out a value that lived at the plan's version.
+    func omitsValues(at now: WallTime) async throws -> Bool {
+        guard omitsOverdue else { return false }
+        let start = wasHeld ? WallTime(milliseconds: 0) : plan.version.wallTime
+        return try await plan.hasValue(endingAfter: start, through: now, in: target)
+    }
 
     /// Writes all records whose lifetime has not ended. Several ranges take turns, so that the
     /// requests under way go to different tablets.
@@ -40,9 +57,7 @@ struct KeyspaceLoader {
             while let (batch, bytes) = try await batches.next() {
                 while underWay >= pace.width, try await group.next() != nil { underWay -= 1 }
                 underWay += 1
-                group.addTask { [keyspace, isHeld] in
-                    try await KeyspaceLoader.write(batch, to: keyspace, isHeld: isHeld, pace)
-                }
+                group.addTask { try await write(batch, pace) }
                 total += bytes
                 progress(total)
             }
@@ -50,15 +65,11 @@ struct KeyspaceLoader {
         }
     }
 
-    private static func write(
-        _ batch: [StateReader.Record], to keyspace: Keyspace, isHeld: Bool, _ pace: BulkPace
-    )
-        async throws
-    {
-        let now = WallTime.now
-        let living = batch.filter { isHeld || $0.due?.wallTime ?? .never > now }
+    private func write(_ batch: [StateReader.Record], _ pace: BulkPace) async throws {
+        let now = try await client.timeAndLogic(timeout: nil).time
+        let living = batch.filter { !omitsOverdue || $0.due?.wallTime ?? .never > now }
         var lifetimes: [Int: TimeSpan] = [:]
-        for (place, record) in living.enumerated() {
+        for (place, record) in living.enumerated() where keepsLifetimes {
             guard let due = record.due?.wallTime else { continue }
             let left = min(
                 max(due.milliseconds, now.milliseconds + 1) - now.milliseconds,
@@ -66,8 +77,9 @@ struct KeyspaceLoader {
             lifetimes[place] = .milliseconds(Int(left))
         }
         guard !living.isEmpty else { return }
-        try await keyspace.putMany(
+        let versions = try await keyspace.putMany(
             living.map { ($0.key, $0.value) }, lifetimes: lifetimes, pace: pace)
+        if let lowest = versions.min() { try floor?.require(lowest) }
     }
 
     /// Reads the backup and the keyspace side by side. Ends early at foreign data.
@@ -86,6 +98,7 @@ struct KeyspaceLoader {
     private func compare(with pages: inout PacedPages) async throws -> Comparison {
         let reader = StateReader(plan, in: target)
         var (result, items) = (Comparison(), ArraySlice<Item>())
+        var now = WallTime(milliseconds: 0)
         while true {
             while items.isEmpty, let page = try await pages.next() { items = page.items[...] }
             guard let record = try await reader.next() else { break }
@@ -96,9 +109,7 @@ struct KeyspaceLoader {
                 result.digest.combine(record.value)
                 result.records += 1
                 result.bytes += record.key.count + record.value.count
-            } else if !isHeld, let due = record.due,
-                due.wallTime <= WallTime.now.later(by: Self.clockErrorMax)
-            {
+            } else if omitsOverdue, let due = record.due, try await hasPassed(due, knowing: &now) {
                 result.expired += 1
             } else {
                 result.missing += 1
@@ -106,5 +117,11 @@ struct KeyspaceLoader {
         }
         result.hasForeignData = !items.isEmpty
         return result
+    }
+
+    /// Whether a tablet may have reached `due`. Asks for the time only if `now` is too early.
+    private func hasPassed(_ due: Timestamp, knowing now: inout WallTime) async throws -> Bool {
+        if due.wallTime > now { now = try await client.timeAndLogic(timeout: nil).time }
+        return due.wallTime <= now.later(by: Self.clockErrorMax)
     }
 }

@@ -23,6 +23,13 @@ package struct Restore {
         package var resumes = false
         /// Whether keyspaces get their placement policies and numbers of replicas.
         package var keepsPolicies = true
+        /// Whether a restore of all keyspaces includes the access rules.
+        package var keepsRules = true
+        /// Whether the two-person rule and its covers may be left out. No restore brings them back.
+        package var omitsApprovals = false
+        /// Whether the cluster may give versions below those of the backup (Rule B6).
+        package var allowsOlderVersions = false
+        package var expiry = ExpiryPolicy.refuse
         /// The identity of the client. The default stands for `admin`.
         package var credential = Credential.insecure
         /// The recovery key that a restore of all keyspaces gives to a cluster without one.
@@ -69,12 +76,53 @@ package struct Restore {
         version = options.version ?? catalog.newest ?? .zero
         try await requireEncryption()
         try await plan()
+        try requireNoOmissions()
+        let now = try await client.timeAndLogic(timeout: nil).time
+        _ = try floor?.wait(at: now)
         progress("checking the files")
         let files = keyspaces.flatMap(\.loader.plan.files)
         let problems = try await Catalog.problems(of: files, in: target)
         guard problems.isEmpty else { throw damage(problems, among: files) }
         try await requireSpace(in: client.describe(notBefore: Timestamp(1)))
         rehearsalNotes = try await builder.rehearse()
+        progress("checking the TTLs")
+        try await requireNoneExpired()
+    }
+
+    private var floor: VersionFloor? {
+        options.allowsOlderVersions ? nil : catalog.newest.map(VersionFloor.init)
+    }
+
+    /// Refuses to leave out settings, unless an option accepts this.
+    private func requireNoOmissions() throws {
+        var problems: [String] = []
+        if options.keyspace == nil, options.keepsRules, rules == nil {
+            problems.append(
+                "the backup has no access rules, so revoked certificates would be valid again: to "
+                    + "keep the rules of this cluster, give --without-access-rules")
+        }
+        if !options.omitsApprovals, !reminders.isEmpty {
+            problems.append(
+                "a restore leaves out the two-person rule and its covers: give --without-approvals, "
+                    + "and then run the commands that it prints")
+        }
+        guard problems.isEmpty else {
+            throw BackupError(.refused, problems.joined(separator: "; "))
+        }
+    }
+
+    /// Refuses to leave out values whose TTL has ended since the restored version.
+    private func requireNoneExpired() async throws {
+        guard options.expiry == .refuse else { return }
+        let now = try await client.timeAndLogic(timeout: nil).time
+        for (settings, loader) in keyspaces where try await loader.omitsValues(at: now) {
+            let name = settings.record.name
+            let alone = options.keyspace == nil ? "--keyspace \(name) " : ""
+            throw BackupError(
+                .refused,
+                "\(name) had values at \(version.text) that have expired since: to bring them back, "
+                    + "give \(alone)--without-ttls; to leave them out, give --skip-expired")
+        }
     }
 
     private var builder: ClusterBuilder {
@@ -92,8 +140,6 @@ package struct Restore {
             gone.contains($0.id)
         }
         return destroyed.map { "the keyspace \($0.name) is left out, because it was destroyed" }
-            + (rules == nil
-                ? ["the backup has no access rules, because its agent was no auditor"] : [])
     }
 
     private mutating func plan() async throws {
@@ -130,11 +176,16 @@ package struct Restore {
                 throw catalog.missing(version, of: name, without: omitted)
             }
             let into = client.keyspace(options.keyspace?.newName ?? keyspace.record.name).forRestore
-            keyspaces.append((keyspace, KeyspaceLoader(plan: plan, target: target, keyspace: into)))
+            let loader = KeyspaceLoader(
+                plan: plan, target: target, client: client, keyspace: into, floor: floor,
+                keepsLifetimes: options.expiry != .removeLifetimes)
+            keyspaces.append((keyspace, loader))
         }
         try await planSafeguards(at: manifest, newest: newest)
         // A right that was revoked after the chosen second must not return.
-        if name == nil { rules = try await newest.readSettings(from: target).rules }
+        if name == nil, options.keepsRules {
+            rules = try await newest.readSettings(from: target).rules
+        }
     }
 
     /// Takes the newest safeguards of each keyspace, because a later hold also covers older data.
@@ -151,6 +202,7 @@ package struct Restore {
             let source = last.keyspaces.contains { $0.record.id == id } ? last : then
             safeguards[id] = source.safeguards[id]
             keyspaces[place].loader.isHeld = !safeguards[id].holds.isEmpty
+            keyspaces[place].loader.wasHeld = !then.safeguards[id].holds.isEmpty
         }
     }
 
@@ -235,6 +287,9 @@ package struct Restore {
         var builder = builder
         try await builder.begin(progress: progress)
         let custodyNotes = try await passOnCustody()
+        if let wait = try await floor?.wait(at: client.timeAndLogic(timeout: nil).time) {
+            try await Task.sleep(for: wait.duration)
+        }
         var restored: [Restored] = []
         for (_, loader) in keyspaces { restored.append(try await load(loader, progress)) }
         try await builder.finish()

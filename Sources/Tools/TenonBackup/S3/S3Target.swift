@@ -60,12 +60,15 @@ struct S3Target: BackupTarget {
         return answer.status == 404 ? nil : answer.status == 416 ? Bytes() : answer.body
     }
 
-    func list(_ folder: String) async throws -> [String] {
+    func list(_ folder: String) async throws -> [String] { try await list(folder, after: "") }
+
+    func list(_ folder: String, after start: String) async throws -> [String] {
         var (names, tokens, token) = (Set<String>(), Set<String>(), String?.none)
         while tokens.count < S3Target.pagesMax {
             let query =
                 (token.map { "continuation-token=\(S3Signature.escaped($0))&" } ?? "")
                 + "delimiter=%2F&list-type=2&prefix=\(S3Signature.escaped(prefix + folder + "/"))"
+                + (start.isEmpty ? "" : "&start-after=\(S3Signature.escaped(prefix + start))")
             let (keys, next) = try await client.send(
                 WebRequest(method: "GET", path: "", query: query), about: "\(self)/\(folder)",
                 decode: S3Target.page)

@@ -11,6 +11,9 @@ package protocol BackupTarget: Sendable, CustomStringConvertible {
     /// Returns the names of all files in a folder, each with the folder, in ascending order.
     func list(_ folder: String) async throws -> [String]
 
+    /// Returns the part of this list that follows the name `start`.
+    func list(_ folder: String, after start: String) async throws -> [String]
+
     /// Removes a file, if it exists.
     func remove(_ name: String) async throws
 
@@ -19,6 +22,10 @@ package protocol BackupTarget: Sendable, CustomStringConvertible {
 }
 
 extension BackupTarget {
+    package func list(_ folder: String, after start: String) async throws -> [String] {
+        try await list(folder).filter { $0 > start }
+    }
+
     package func writing(dataOf keyspace: KeyspaceID) -> any BackupTarget { self }
 }
 

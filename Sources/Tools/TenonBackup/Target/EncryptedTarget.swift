@@ -54,6 +54,10 @@ struct EncryptedTarget: BackupTarget {
     func list(_ folder: String) async throws -> [String] { try await base.list(folder) }
     func remove(_ name: String) async throws { try await base.remove(name) }
 
+    func list(_ folder: String, after start: String) async throws -> [String] {
+        try await base.list(folder, after: start)
+    }
+
     func write(_ name: String, _ bytes: Bytes) async throws {
         guard name != BackupLabel.name else { return try await base.write(name, bytes) }
         let last = bytes.count / Self.chunkBytes

@@ -158,20 +158,22 @@ extension StateEvidence {
             ? "No backup is complete." : "The newest backup is \(age(newest.wallTime)) old."
         claim.findings = directory.backups.compactMap { backup in
             guard backup.completeThrough > .zero else { return "\(backup.name) has no full copy." }
-            return backup.isLate(at: time) ? "\(backup.name) is behind its schedule." : nil
+            guard !backup.isLate(at: time) else { return "\(backup.name) is behind its schedule." }
+            return backup.check == nil ? "\(backup.name) has reported no check of its files." : nil
         }
         claim.table = ReportTable(
-            ["Backup", "Agent", "Every", "Complete through"],
+            ["Backup", "Agent", "Every", "Complete through", "Files checked"],
             directory.backups.map {
                 let end = $0.completeThrough
                 return [
                     $0.name, $0.agent, $0.interval.text,
                     end == .zero ? "never" : ReportPage.text(of: end.wallTime),
+                    $0.check.map { ReportPage.text(of: $0.version.wallTime) } ?? "never",
                 ]
             })
         claim.evidence = [
             "The progress that the agents have reported to the directory.",
-            "The files were not read: `tenon backup verify` checks them.",
+            "The agents look for missing files, and read some files after each round.",
         ]
         return claim
     }

@@ -19,7 +19,7 @@ extension StateEvidence {
     private static func claim(of kind: Finding.Kind) -> String? {
         switch kind {
         case .nodeSilent, .faultInjection, .tooFewCopies, .policyMissed: nil
-        case .node(.backupKey), .node(.plainBackups): "backups"
+        case .backupDamaged, .node(.backupKey), .node(.plainBackups): "backups"
         case .node(.masterKey), .node(.certificate), .node(.coreDumps): "encryption"
         case .node(.acknowledgement): "survival"
         case .node(.duties): "duties"

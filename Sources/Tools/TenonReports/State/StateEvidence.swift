@@ -47,10 +47,12 @@ extension StateEvidence {
         let status = try await StatusReport(asking: client)
         // Only the leader has the newest results, but a cluster without one needs a report too.
         let copy = try await client.describe()
-        self.init(
-            time: .now, directory: (try? await client.describeAtLeader()) ?? copy, status: status,
-            author: client.certifiedName)
         let answers = status.nodes.compactMap(\.status)
+        // Ages compare times of the cluster. The own clock serves only while no node knows the time.
+        let agreed = answers.map(\.clock.time).filter { $0.milliseconds > 0 }.max()
+        self.init(
+            time: agreed ?? .now, directory: (try? await client.describeAtLeader()) ?? copy,
+            status: status, author: client.certifiedName)
         guard !answers.isEmpty else {
             throw TenonError(.unavailable, .notApplied, "no node reports its status")
         }

@@ -66,6 +66,7 @@ extension BackupCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show the times that a backup can restore.",
+            discussion: "The exit code is 1 if the agent has found a damaged or missing file.",
             example: "tenon backup list --from /srv/backup")
 
         @OptionGroup var location: BackupLocation
@@ -82,6 +83,10 @@ extension BackupCommand {
                     Console.note("warning: " + catalog.problem(with: name))
                 }
                 print(json ? self.json(catalog, windows).text : text(catalog, windows))
+                guard let damage = catalog.knownDamage else { return }
+                throw Exit.negative.reporting(
+                    "\(damage), so some of these times cannot be restored: see `tenon backup verify`"
+                )
             }
         }
 
@@ -123,17 +128,19 @@ extension BackupCommand {
             abstract: "Read all files of a backup, and check their digests.",
             discussion: """
                 The exit code is 1 if a file is damaged or missing, or if the last round cannot be \
-                restored.
+                restored with its access rules.
                 """,
             example: "tenon backup verify --from /srv/backup")
 
         @OptionGroup var location: BackupLocation
+        @Flag(help: "Accept a backup without access rules.") var withoutAccessRules = false
         @Flag(help: "Print JSON.") var json = false
 
         func run() async throws {
             try await location.withCatalog(.files) { catalog, target in
                 let rounds = catalog.rounds
-                let problems = try await catalog.verify(in: target) {
+                let problems = try await catalog.verify(in: target, needsRules: !withoutAccessRules)
+                {
                     Console.progress("\($0) of \(BackupCommand.text(ofRounds: rounds))")
                 }
                 Console.progressEnded()
@@ -191,6 +198,7 @@ extension BackupCommand {
                         )
                     }
                     try await catalog.requireLeave(toKeep: keep.span, in: target, by: present)
+                    try await catalog.requireWholeEnd(in: target)
                     if present?.cluster != catalog.cluster {
                         Console.note(
                             "note: without its cluster, holds after the last round are unknown")

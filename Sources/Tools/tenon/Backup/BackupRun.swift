@@ -13,9 +13,10 @@ extension BackupCommand {
             abstract: "Make a full backup, and then add the changes round after round.",
             discussion: """
                 The agent runs until you stop it. You can stop the agent at any moment. The next \
-                start continues the backup. The principal needs the verb export for all keyspaces. \
-                With the role auditor, the backup also contains the access rules and the audit \
-                log. After `tenon key enable`, the agent encrypts the backup.
+                start continues the backup. The principal needs the verb export for all keyspaces, \
+                and the role auditor. After `tenon key enable`, the agent encrypts the backup. The \
+                agent checks its files, and makes a full backup if a needed file is damaged. With \
+                --once, the exit code is 1 while any round is damaged.
 
                 EXAMPLES
                   tenon backup run --to /srv/backup --keep 30d
@@ -39,6 +40,8 @@ extension BackupCommand {
         var locality = ""
         @Flag(help: "End as soon as the present can be restored, or after three failed rounds.")
         var once = false
+        @Flag(help: "Leave out the access rules and the audit log, which need the role auditor.")
+        var withoutAccessRules = false
         @Flag(help: "Print a line of JSON for each round.") var json = false
 
         func validate() throws {
@@ -55,6 +58,7 @@ extension BackupCommand {
             settings.fullEvery = fullEvery?.span ?? settings.fullEvery
             settings.keep = keep?.span
             settings.bytesPerSecond = rate?.bytes ?? settings.bytesPerSecond
+            settings.copiesRules = !withoutAccessRules
             return settings
         }
 
@@ -65,11 +69,6 @@ extension BackupCommand {
             try await connection.withClient(defaultTimeout: .seconds(10), locality: locality) {
                 let target = try BackupLocation.target(at: to)
                 var agent = try await BackupAgent(from: $0, to: target, settings)
-                if !agent.copiesRules {
-                    Console.note(
-                        "warning: without the role auditor, the backup has no access rules "
-                            + "and no audit log")
-                }
                 guard once else {
                     return try await agent.run {
                         show($0)
@@ -85,12 +84,13 @@ extension BackupCommand {
 
         /// Runs rounds until one is complete. Deletes the agent's record in any case.
         private func runOnce(_ agent: inout BackupAgent) async throws {
-            var (failures, isComplete) = (0, false)
+            var (failures, isComplete, isWhole) = (0, false, false)
             do {
                 try await agent.run { result in
                     show(result)
                     let report = try? result.get()
                     isComplete = report?.isComplete ?? false
+                    isWhole = report?.isWhole ?? false
                     if report?.isCut != true { failures += 1 }
                     return !isComplete && failures < Run.failuresMax
                 }
@@ -99,7 +99,7 @@ extension BackupCommand {
                 throw error
             }
             try await agent.end()
-            guard isComplete else { throw Exit.negative }
+            guard isComplete, isWhole else { throw Exit.negative }
         }
 
         /// Prints the result of a round.

@@ -16,7 +16,8 @@ struct RestoreCommand: AsyncParsableCommand {
             Without --keyspace, the cluster must be new and empty. The command then restores all \
             keyspaces and the access rules. The command checks the files before its first write. \
             At the end, the command reads all data back. Until then, the keyspaces refuse other \
-            clients. Restored values have new versions.
+            clients. Restored values have new, higher versions. If the command would leave \
+            something out, it stops before its first write, and names the option that accepts this.
 
             EXAMPLES
               tenon restore --from /srv/backup
@@ -40,6 +41,16 @@ struct RestoreCommand: AsyncParsableCommand {
     @Flag(help: "Continue an interrupted restore.") var resume = false
     @Flag(help: "Use the default placement, if the cluster lacks the cities of a policy.")
     var withoutPolicies = false
+    @Flag(help: "Keep the access rules of the cluster, instead of restoring them.")
+    var withoutAccessRules = false
+    @Flag(help: "Accept that the two-person rule and its covers are not restored.")
+    var withoutApprovals = false
+    @Flag(help: "With --keyspace: restore all values without their TTLs, also expired ones.")
+    var withoutTtls = false
+    @Flag(help: "Leave out the values that have expired since.") var skipExpired = false
+    @Flag(
+        help: "Restore although the cluster's time is behind the backup, so that versions go back.")
+    var allowOlderVersions = false
     @Flag(help: "Check the files, the policies and your rights, but write nothing.") var dryRun =
         false
     @Flag(help: "Print JSON.") var json = false
@@ -51,6 +62,9 @@ struct RestoreCommand: AsyncParsableCommand {
                     + "2026-11-23T17:14:59+08:00.")
         }
         try require(into == nil || keyspace != nil, "--into needs --keyspace.")
+        // Locks and sessions of all keyspaces would never end.
+        try require(!withoutTtls || keyspace != nil, "--without-ttls needs --keyspace.")
+        try require(!withoutTtls || !skipExpired, "Give either --without-ttls or --skip-expired.")
         try require(without.isEmpty || keyspace == nil, "Give either --keyspace or --without.")
         try require(
             into.map(Limits.isName) ?? true, "--into needs a name of letters, digits, - and _.")
@@ -62,6 +76,10 @@ struct RestoreCommand: AsyncParsableCommand {
         options.keyspace = keyspace.map { ($0, into ?? $0) }
         (options.resumes, options.keepsPolicies) = (resume, !withoutPolicies)
         (options.omitted, options.allowsPlain) = (without, allowPlain)
+        options.keepsRules = !withoutAccessRules
+        options.omitsApprovals = withoutApprovals
+        options.allowsOlderVersions = allowOlderVersions
+        options.expiry = withoutTtls ? .removeLifetimes : skipExpired ? .skip : .refuse
         options.credential = try credential()
         return options
     }

@@ -229,11 +229,13 @@ extension KeyspaceCommand {
                     version, on: directory.nodes.filter { holders.contains($0.id) })
                 return absent.isEmpty ? nil : absent.map(\.name).joined(separator: ", ")
             }
+            var backups = BackupWait()
             try await wait.wait(
                 "keyspace \(name) still exists", success: "keyspace \(name) is deleted", client,
                 after: version
             ) { directory in
                 guard let own = directory.keyspace(named: name), own.isDropped else { return nil }
+                try await backups.review(own, in: directory, client)
                 let left = directory.tablets.count { $0.keyspace == own.id }
                 let cause =
                     directory.backups.isEmpty ? "" : ", after the next round of the backup"

@@ -165,11 +165,13 @@ extension ApprovalCommand {
 
         func run(with client: TenonClient) async throws {
             let (all, keyspaces) = try await client.safeguards()
-            present(all, covering: all.covers(of: keyspaces))
+            let now = try await client.timeAndLogic(timeout: nil).time
+            present(all, covering: all.covers(of: keyspaces), at: now)
         }
 
-        private func present(_ safeguards: Safeguards, covering covers: [String]) {
-            let rows: [[String]] = safeguards.approvals.filter { $0.until > .now }.map {
+        private func present(_ safeguards: Safeguards, covering covers: [String], at now: WallTime)
+        {
+            let rows: [[String]] = safeguards.approvals.filter { $0.until > now }.map {
                 ["\($0.action)", $0.person, $0.isStanding ? "withdrawn" : $0.until.secondsText]
             }
             let table = TextTable(header: ["action", "person", "until"], rows: rows)

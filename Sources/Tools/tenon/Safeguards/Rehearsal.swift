@@ -29,7 +29,8 @@ extension ConnectionOptions {
             for keyspace in keyspaces where keyspace.id == action.number {
                 try all[keyspace.id].requireNoHold(on: keyspace.name)
             }
-            let approval = try all.approval(of: action, for: actor, at: .now)
+            let now = try await client.timeAndLogic(timeout: nil).time
+            let approval = try all.approval(of: action, for: actor, at: now)
             return (
                 true, approval.map { "\($0.person) has approved it until \($0.until.secondsText)" }
             )

@@ -1,0 +1,162 @@
+import TenonCore
+import TenonWire
+
+/// The agent's regular check of its own files (Rule B5). The agent takes one step after each round.
+///
+/// - A *survey* finds the missing files among those that the last round needs. It costs one list,
+///   and a read of each of these manifests.
+/// - Two passes read whole files, a few in each step: one pass for the needed rounds, and one for
+///   the older rounds.
+///
+/// All times are versions of rounds, so the clock of the agent's machine does not matter.
+struct FileCheck {
+    typealias Damage = CheckState.Damage
+
+    /// The bytes that a pass reads in a step, unless it would then need more than a day.
+    private static let stepBytes = 32 << 20
+    /// The bytes that each read counts at least, which bounds the number of requests.
+    private static let readBytesMin = 256 << 10
+    /// The average number of manifests that surveys read for each round.
+    private static let manifestsPerRound = 24
+    /// The time between two passes over the older rounds.
+    private static let olderEvery = TimeSpan.days(7)
+    /// The time for which a damage outlasts its round. Otherwise, the loss of all files would look
+    /// like a removal of old rounds, and nobody would be paged.
+    private static let damageLastsMin = TimeSpan.seconds(3_600)
+
+    private let settings: BackupAgent.Settings
+    private var state: CheckState
+    private var roundsUntilSurvey = 0
+    /// The size of the needed rounds at the last survey, in bytes.
+    private var neededBytes = 0
+    /// The version of the round of the last survey; nil before it, and after a failed step.
+    private var checkedAt: Timestamp?
+
+    /// - Parameter state: the state of the previous agent.
+    init(_ settings: BackupAgent.Settings, continuing state: CheckState?) {
+        self.settings = settings
+        self.state = state ?? CheckState()
+    }
+
+    /// The damage of the newest round that has any.
+    var damage: Damage? { state.damage }
+
+    /// The result for the directory; nil if nothing is known.
+    var result: BackupCheck? {
+        (checkedAt ?? damage?.foundAt).map { BackupCheck(at: $0, damage: damage?.text) }
+    }
+
+    /// Whether a restore of the last round may need a damaged file.
+    func isBroken(_ catalog: Catalog) -> Bool {
+        damage.map { $0.round >= catalog.firstNeeded } ?? false
+    }
+
+    /// Forgets the damage if its file is whole again, or its round was removed.
+    ///
+    /// - Returns: whether it has ended. The catalog may then be outdated.
+    mutating func reviewDamage(with inspector: RoundInspector) async throws -> Bool {
+        guard let damage else { return false }
+        let manifests = try await inspector.target.list(Manifest.folder)
+        let isOld = damage.foundAt < inspector.now.earlier(by: Self.damageLastsMin)
+        let isRemoved = isOld && isPruned(damage, inspector.catalog, among: manifests)
+        if !isRemoved, try await !inspector.isRepaired(damage, among: manifests) { return false }
+        // The damage has hidden that of older rounds.
+        self = FileCheck(settings, continuing: nil)
+        return true
+    }
+
+    /// Checks the next files.
+    mutating func step(with inspector: RoundInspector) async throws {
+        let lastSurvey = checkedAt.take()
+        roundsUntilSurvey -= 1
+        let isDue = lastSurvey == nil || roundsUntilSurvey <= 0
+        if isDue { try await survey(with: inspector) }
+        if state.older.beganAt < inspector.now.earlier(by: Self.olderEvery) {
+            state.older.begin(at: inspector.now)
+        }
+        let (catalog, border) = (inspector.catalog, inspector.catalog.firstNeeded)
+        let needed = catalog.names(from: max(border, firstToCheck(inspector)))
+        state.needed = try await advance(state.needed, through: needed, with: inspector)
+        let older = catalog.names(from: firstToCheck(inspector))
+            .prefix { Timestamp(inName: $0) ?? .zero < border }
+        state.older = try await advance(state.older, through: older, with: inspector)
+        checkedAt = isDue ? inspector.now : lastSurvey
+    }
+
+    /// Replaces the file `check`.
+    mutating func save(
+        after manifest: String, auditFile: AuditFile.Place?, to target: any BackupTarget
+    ) async throws {
+        state.lastManifest = manifest
+        state.lastAuditFile = auditFile ?? state.lastAuditFile
+        try await state.write(to: target)
+    }
+
+    /// Returns the version of the oldest round whose check can tell something new.
+    private func firstToCheck(_ inspector: RoundInspector) -> Timestamp {
+        let stretches = inspector.catalog.stretches
+        let epoch = stretches.last?.manifest.epoch ?? .first
+        // A recovered cluster can lack the keys of earlier rounds, which are whole nevertheless.
+        let mayLackKeys = inspector.target is EncryptedTarget && epoch > .first
+        let opened = mayLackKeys ? stretches.first { $0.manifest.epoch == epoch }?.first : nil
+        return max(opened ?? .zero, damage?.round.next ?? .zero)
+    }
+
+    private mutating func survey(with inspector: RoundInspector) async throws {
+        let catalog = inspector.catalog
+        let lost = catalog.damaged.compactMap(Timestamp.init(inName:)) + catalog.lostRounds
+        if let round = lost.max(), round >= firstToCheck(inspector) {
+            state.damage = inspector.lossOfManifest(at: round)
+        }
+        let names = catalog.names(from: max(catalog.firstNeeded, firstToCheck(inspector)))
+        switch try await inspector.survey(names) {
+        case .success(let bytes): neededBytes = bytes
+        case .failure(let found): state.damage = found
+        }
+        roundsUntilSurvey = max(settings.roundsPerSurvey, names.count / Self.manifestsPerRound)
+        state.needed.begin(at: inspector.now)
+    }
+
+    /// Reads the next files of a pass, for an eighth of the time between two rounds at most.
+    ///
+    /// - Parameter names: the manifests of all rounds of the pass.
+    private mutating func advance(
+        _ pass: CheckState.Pass, through names: ArraySlice<String>, with inspector: RoundInspector
+    ) async throws -> CheckState.Pass {
+        guard let start = pass.round?.wrappedValue else { return pass }
+        let deadline = ContinuousClock.now + settings.every.duration / 8
+        let roundsPerDay = TimeSpan.days(1).nanoseconds / max(1, settings.every.nanoseconds)
+        var budget = max(Self.stepBytes, neededBytes / Int(max(1, roundsPerDay)))
+        var hasRead = false
+        do {
+            for name in names.prefix(while: { Timestamp(inName: $0) ?? .zero <= start }).reversed()
+            {
+                let round = Timestamp(inName: name) ?? .zero
+                let files = try await inspector.files(of: name).get()
+                budget -= Self.readBytesMin
+                for place in files.indices.dropFirst(round == start ? pass.filesRead : 0) {
+                    if hasRead, budget <= 0 || .now >= deadline {
+                        return CheckState.Pass(
+                            round: Stored(wrappedValue: round), filesRead: place,
+                            beganAt: pass.beganAt)
+                    }
+                    if let found = try await inspector.damage(in: files[place], of: round) {
+                        throw found
+                    }
+                    budget -= max(Self.readBytesMin, files[place].bytes)
+                    hasRead = true
+                }
+            }
+        } catch let found as Damage {
+            let manifests = try await inspector.target.list(Manifest.folder)
+            if !isPruned(found, inspector.catalog, among: manifests) { state.damage = found }
+        }
+        return CheckState.Pass(beganAt: pass.beganAt)
+    }
+
+    /// Whether the round of a damage was removed with all older ones, as `tenon backup prune` does.
+    private func isPruned(_ damage: Damage, _ catalog: Catalog, among manifests: [String]) -> Bool {
+        let first = manifests.lazy.compactMap(Timestamp.init(inName:)).first ?? .zero
+        return damage.round < min(first, catalog.firstNeeded)
+    }
+}

@@ -1,0 +1,45 @@
+import TenonCore
+
+/// The treatment of values whose TTL has ended between the restored version and the restore.
+package enum ExpiryPolicy: Sendable {
+    /// The restore does not begin if there is such a value.
+    case refuse
+    /// The restore leaves them out.
+    case skip
+    /// All values are restored without their TTLs.
+    case removeLifetimes
+}
+
+extension RestorePlan {
+    /// Whether the TTL of a restored value ends after `start`, and at `end` at the latest.
+    func hasValue(endingAfter start: WallTime, through end: WallTime, in target: any BackupTarget)
+        async throws -> Bool
+    {
+        func isInside(_ due: Timestamp) -> Bool { due.wallTime > start && due.wallTime <= end }
+        // The notes are small, but also have the TTLs of replaced values.
+        guard try await hasNote(in: target, where: isInside) else { return false }
+        let reader = StateReader(self, in: target)
+        while let record = try await reader.next() {
+            if record.due.map(isInside) == true { return true }
+        }
+        return false
+    }
+
+    private func hasNote(in target: any BackupTarget, where isWanted: (Timestamp) -> Bool)
+        async throws -> Bool
+    {
+        for (_, part) in parts {
+            for files in part.notes {
+                let reader = RunReader(
+                    files, keys: part.keys, readBytes: StoredFile.bytesMax, in: target)
+                repeat {
+                    try await reader.advance()
+                    if case .expiry(let due) = reader.current?.content, isWanted(due) {
+                        return true
+                    }
+                } while reader.current != nil
+            }
+        }
+        return false
+    }
+}
