@@ -97,7 +97,8 @@ class Records:
         self.survivors = [number for number in self.numbers if self.survives(number)]
         self.bytes = count * (len(self.key(0)) + self.VALUE_BYTES)
         # LZ4 only finds repetitions, so it cannot compress random text.
-        self.noise = base64.b64encode(random.Random(1).randbytes(self.NOISE_BYTES)).decode()
+        # An export would encode a value that begins with a plus sign, like a formula.
+        self.noise = base64.b64encode(random.Random(1).randbytes(self.NOISE_BYTES), b"_/").decode()
 
     def survives(self, number: int) -> bool:
         return number % self.group < self.group // 10
@@ -231,7 +232,8 @@ def run_load(load: str, scale: int, history: int, options: argparse.Namespace) -
     with running_cluster(options.dir, *settings) as cluster:
         command = (
             f"bench --json --workload {load} --clients 8 --value-size 1000 --timeout 120s "
-            f"--keys {size * scale // 1000} --history {history} --rest {retention + options.rest}s"
+            f"--keys {size * scale // 1000} --history {history} --keep-keys "
+            f"--rest {retention + options.rest}s"
         )
         report = json.loads(cluster.tenon(*command.split()))
         files = max(file_bytes(cluster, node) for node in NODES)

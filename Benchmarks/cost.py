@@ -185,7 +185,7 @@ class Callgrind:
         prefix = "" if self.is_spread else "w" if load.keys == WARM_KEYS else "c"
         if load.keys == STORED_KEYS:
             options += ["--value-size", STORED_VALUE_BYTES]
-        return [TENON, "bench", "--json", "--key-prefix", prefix, *options]
+        return [TENON, "bench", "--json", "--keep-keys", "--key-prefix", prefix, *options]
 
     def measure(self, name: str, profiles: Path | None) -> Table:
         client = ["env", "COST_CLIENT=1", *self.counted("client")]

@@ -25,7 +25,8 @@ def load(cluster: Cluster, numbers: range, value_bytes: int) -> None:
     """Imports a random value for each number. No request may wait longer than ten seconds."""
     values = f"head -c {len(numbers) * value_bytes * 3 // 4} /dev/urandom | base64 -w {value_bytes}"
     keys = f"nl -n rz -w {KEY_DIGITS} -v {numbers.start} -i {numbers.step}"
-    tenon = shlex.join(cluster.command("import", "-", "--format", "tsv", "--timeout", "10s"))
+    options = "--format", "tsv", "--replace", "--timeout", "10s"
+    tenon = shlex.join(cluster.command("import", "-", *options))
     line = f"{values} | {keys} | {tenon}"
     run("bash", "-o", "pipefail", "-c", line, env=cluster.environment, timeout=None)
 

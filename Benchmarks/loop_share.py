@@ -60,7 +60,8 @@ def measure(cluster: Cluster, load: str, options: argparse.Namespace) -> list[st
     sizes = [f"--{name}={getattr(options, name)}" for name in ("seconds", "clients", "keys")]
     samples = []
     with ThreadPoolExecutor() as pool:
-        bench = pool.submit(cluster.tenon, "bench", "--json", "--workload", load, *sizes)
+        command = "bench", "--json", "--keep-keys", "--workload", load
+        bench = pool.submit(cluster.tenon, *command, *sizes)
         while not bench.done():
             samples.append((time.monotonic(), thread_times(cluster)))
             time.sleep(MARGIN / 2)

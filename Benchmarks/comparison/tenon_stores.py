@@ -49,11 +49,13 @@ class Tenon(Store):
             run(self._program, "tablet", "split", "default",
                 "--at", f"{16 * tablet // load.tablets:x}", *self.client_flags)
         shared = ["--connections", load.connections] if load.connections > load.threads else []
+        # An earlier program always spreads its keys over the whole keyspace.
+        spread = ["--keep-keys"] if "--keep-keys" in run(self._program, "bench", "--help") else []
         figures: Figures = json.loads(run(
             self._program, "bench", *self.client_flags, "--workload", load.workload,
             "--clients", load.calls, "--client-threads", load.threads, *shared,
             "--executor", self._executor, "--value-size", load.value_bytes, "--keys", load.keys,
-            "--seconds", seconds, "--json"))
+            "--seconds", seconds, *spread, "--json"))
         if len(figures["nodes"]) != len(self.servers):
             raise Failure("a node did not report its processor time")
         missed = run("bash", "-c", 'source "$1" && missed_leaders "$2"', "-", COMMON, self.folder)

@@ -10,12 +10,44 @@ struct BenchTests {
             for size in ["100", "1000"] {
                 let run = try await cluster.tenon(
                     "bench", "--workload", "get", "--value-size", size, "--keys", "100",
-                    "--clients", "4", "--client-threads", "3", "--seconds", "0.2")
+                    "--clients", "4", "--client-threads", "3", "--seconds", "0.2", "--keep-keys")
                 #expect(run.exitCode == 0, "\(run.output)\(run.errors)")
             }
             let misspelt = try await cluster.failure(
                 "bench", "--workload", "put", "--keyspace", "absent", "--seconds", "0.2")
             #expect(misspelt.contains("absent"))
+        }
+    }
+
+    @Test func `a benchmark changes no other key, and leaves none of its own`() async throws {
+        try await TestCluster.with(nodes: 1) { cluster in
+            try await cluster.succeed("put", "sh/0000000000000000", "100")
+            let bench = ["bench", "--key-prefix", "sh/", "--keys", "20", "--clients", "2"]
+            for workload in ["get", "put", "transfer"] {
+                let run = try await cluster.tenon(
+                    arguments: bench + ["--workload", workload, "--seconds", "0.1"])
+                #expect(run.exitCode == 0, "\(run.output)\(run.errors)")
+            }
+            let lasting = try await cluster.tenon(
+                arguments: bench + ["--workload", "put", "--seconds", "0.1", "--keep-keys"])
+            #expect(lasting.exitCode == 2 && lasting.errors.contains("without keys"))
+            #expect(try await cluster.succeed("scan") == "sh/0000000000000000\t100\n")
+        }
+    }
+
+    @Test func `gets fill the gaps that earlier puts have left`() async throws {
+        try await TestCluster.with(nodes: 1) { cluster in
+            let bench = [
+                "bench", "--keys", "1100", "--clients", "1", "--seconds", "0.1", "--keep-keys",
+            ]
+            #expect(
+                try await cluster.tenon(arguments: bench + ["--workload", "get"]).exitCode == 0)
+            // This is the state after puts that have missed key 1, which the sample omits.
+            #expect(try await cluster.tenon("delete", "5692161d100b05e5").exitCode == 0)
+            try await cluster.succeed("put", "tenon-bench", "")
+            #expect(
+                try await cluster.tenon(arguments: bench + ["--workload", "get"]).exitCode == 0)
+            #expect(try await cluster.succeed("scan", "--count") == "1101\n")
         }
     }
 
@@ -42,7 +74,8 @@ struct BenchTests {
             for (workload, history) in runs {
                 let run = try await cluster.tenon(
                     "bench", "--workload", workload, "--keys", "241", "--history", "\(history)",
-                    "--clients", "2", "--client-threads", "2", "--rest", "10ms", "--json")
+                    "--clients", "2", "--client-threads", "2", "--rest", "10ms", "--json",
+                    "--keep-keys")
                 #expect(run.exitCode == 0, "\(run.output)\(run.errors)")
                 #expect(run.output.contains(#""verified":true"#))
             }

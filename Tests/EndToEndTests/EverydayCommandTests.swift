@@ -1,3 +1,4 @@
+import Foundation
 import TenonClient
 import Testing
 
@@ -67,6 +68,48 @@ struct EverydayCommandTests {
         }
     }
 
+    @Test func `each command takes a tuple as its key`() async throws {
+        try await TestCluster.with(nodes: 1) { cluster in
+            let (key, prefix) = (#"["sum","sh",7]"#, #"["sum","sh"]"#)
+            try await cluster.succeed("put", "--tuples", key, "100")
+            try await cluster.succeed("put", "--tuples", #"["sum","shx"]"#, "1")
+            #expect(try await cluster.succeed("add", "--tuples", key, "-1") == "99\n")
+            #expect(try await cluster.succeed("get", "--tuples", key) == "99\n")
+            #expect(try await cluster.succeed("history", "--tuples", key).contains("put\t100\n"))
+            #expect(
+                try await cluster.succeed("scan", "--tuples", "--prefix", prefix) == "\(key)\t99\n")
+            let exported = try await cluster.succeed("export", "--tuples", "--prefix", prefix)
+            #expect(exported.contains(#""value":"99""#) && !exported.contains("shx"))
+            #expect(try await cluster.failure("export", "--prefix", prefix).contains("--no-tuples"))
+            #expect(try await cluster.tenon("get", "--no-tuples", key).exitCode == 1)
+
+            try await cluster.succeed("tablet", "split", "default", "--tuples", "--at", prefix)
+            let border = #""from":"\u0002sum\u0000\u0002sh\u0000""#
+            #expect(try await cluster.succeed("tablet", "list", "--json").contains(border))
+            #expect(try await cluster.tenon("delete", "--tuples", "--prefix", "[]").exitCode == 64)
+            try await cluster.succeed("delete", "--tuples", "--prefix", prefix)
+            #expect(try await cluster.succeed("scan", "--count") == "1\n")
+        }
+    }
+
+    @Test func `an export takes a time, and never drops TTLs unasked`() async throws {
+        try await TestCluster.with(nodes: 1, options: ["retention=1h"]) { cluster in
+            try await cluster.succeed("put", "a", "old", "--ttl", "2h")
+            try await cluster.succeed(
+                "access", "role", "create", "r", "--allow", "default read,scan")
+            let reader = try await cluster.client("reader", roles: "r")
+            #expect(try await reader.failure("export").contains("--no-ttl"))
+            #expect(try await reader.succeed("export", "--no-ttl").contains("old"))
+
+            let version = try await cluster.succeed("put", "a", "new").filter(\.isNumber)
+            let milliseconds = try #require(UInt64(version)) >> 16 - 1
+            let time = Date(timeIntervalSince1970: Double(milliseconds) / 1_000)
+                .formatted(Date.ISO8601FormatStyle(includingFractionalSeconds: true))
+            #expect(try await cluster.succeed("export", "--at", time).contains(#""value":"old""#))
+            #expect(try await cluster.succeed("get", "a", "--at", time) == "old\n")
+        }
+    }
+
     @Test func `an export keeps the lifetimes of its version, in each tablet`() async throws {
         try await TestCluster.with(options: ["retention=1h"]) { cluster in
             for key in ["a", "b", "z"] {
@@ -86,8 +129,10 @@ struct EverydayCommandTests {
                 }
             }
             let expired = "c\t1\texpiresAt=2001-01-01T00:00:00Z\n"
-            #expect(
-                try await cluster.tenon("import", "-", input: expired).errors.contains("skipped 1"))
+            #expect(try await cluster.tenon("import", "-", input: expired).exitCode == 2)
+            let skipping = try await cluster.tenon(
+                "import", "-", "--accept", "expired", input: expired)
+            #expect(skipping.exitCode == 0 && skipping.errors.contains("skipped 1"))
             try await cluster.cluster("kill", "n1")
             #expect(try await cluster.succeed("export").contains("expiresAt"))
             let plain = try await cluster.succeed("export", "--format", "tsv", "--no-lifetimes")

@@ -8,7 +8,7 @@ struct ImportTests {
         _ lines: [[UInt8]], into cluster: TestCluster, _ arguments: String...
     ) async throws -> Binary.Result {
         let path = cluster.folder + "/input-\(UUID().uuidString)"
-        try Data(lines.joined(separator: [10])).write(to: URL(fileURLWithPath: path))
+        try Data(lines.flatMap { $0 + [10] }).write(to: URL(fileURLWithPath: path))
         return try await Binary.run(
             Patience.added(to: ["import", path, "--format", "tsv"] + arguments),
             environment: cluster.environment)
@@ -36,11 +36,13 @@ struct ImportTests {
         }
     }
 
-    @Test("All records arrive while their tablet is split, and of equal keys the last line wins")
+    @Test("All records arrive while their tablet is split, and the last of equal keys can win")
     func splitMeanwhile() async throws {
         try await TestCluster.with { cluster in
             let lines = (0..<60_000).map { Array("k\($0 % 50_000)\t\($0)".utf8) }
-            async let imported = run(lines, into: cluster, "--in-flight", "2000")
+            async let imported = run(
+                lines, into: cluster, "--in-flight", "2000", "--accept", "repeated-keys",
+                "--replace")
             for border in ["k2", "k4"] {
                 let split = try await cluster.tenon("tablet", "split", "default", "--at", border)
                 #expect(split.exitCode == 0, "\(split.errors)")
@@ -54,31 +56,76 @@ struct ImportTests {
         }
     }
 
-    @Test func `a scan says if its default limit hides keys`() async throws {
-        try await TestCluster.with { cluster in
-            let lines = (1_000..<2_000).map { Array("k\($0)\t1".utf8) }
-            #expect(try await run(lines, into: cluster).exitCode == 0)
-            for border in ["m", "t"] {
+    @Test func `a scan prints all keys, also as JSON`() async throws {
+        struct Page: Decodable {
+            struct Item: Decodable { let key: String }
+            let items: [Item]
+            let page: String?
+        }
+        try await TestCluster.with(nodes: 1) { cluster in
+            let lines = (1_000..<3_100).map { "k\($0)\t1" }
+            #expect(try await run(lines.map { Array($0.utf8) }, into: cluster).exitCode == 0)
+            for border in ["a", "k25", "t"] {
                 try await cluster.succeed("tablet", "split", "default", "--at", border)
             }
-            let whole = try await cluster.tenon("scan")
-            #expect(whole.errors.isEmpty, "\(whole.errors)")
-            try await cluster.succeed("put", "z", "1")
-            let cut = try await cluster.tenon("scan")
-            #expect(cut.exitCode == 0 && cut.output == whole.output)
-            #expect(cut.errors.contains("more keys follow") && cut.errors.contains("--limit"))
-            #expect(try await cluster.tenon("scan", "--limit", "1000").errors.isEmpty)
+            #expect(try await cluster.succeed("scan") == lines.map { $0 + "\n" }.joined())
+            func page(_ text: String) throws -> Page {
+                try JSONDecoder().decode(Page.self, from: Data(text.utf8))
+            }
+            let whole = try page(await cluster.succeed("scan", "--json"))
+            #expect(whole.items.map(\.key) == (1_000..<3_100).map { "k\($0)" } && whole.page == nil)
+            #expect(
+                try page(await cluster.succeed("scan", "--json", "--prefix", "x")).items.isEmpty)
+            #expect(try page(await cluster.succeed("scan", "--json", "--limit", "5")).page != nil)
         }
     }
 
-    @Test func `an import that ends after writes counts them and exits with 3`() async throws {
-        try await TestCluster.with { cluster in
-            let longKey = [UInt8](repeating: 0x6B, count: (64 << 10) + 1)
-            let lines = [Array("a\t1".utf8), longKey + [9, 0x31], Array("c\t3".utf8)]
-            let ended = try await run(lines, into: cluster)
-            #expect(ended.exitCode == 3, "\(ended.errors)")
-            #expect(ended.errors.contains("read 3 written 2 skipped 0 refused 1"))
-            #expect(try await cluster.tenon("get", "c").exitCode == 0)
+    @Test func `a file is checked before the first write, and a stream stops at its doubt`()
+        async throws
+    {
+        try await TestCluster.with(nodes: 1) { cluster in
+            let good = (100..<300).map { "k\($0)\t1" }
+            let ends = [
+                "k100\t2": "--accept repeated-keys", "z\tx\\ny": "--dialect export",
+                "z\t1\texpiresAt=2001-01-01T00:00:00Z": "--accept expired",
+            ]
+            for (end, option) in ends {
+                let lines = (good + [end]).map { Array($0.utf8) }
+                let ended = try await run(lines, into: cluster, "--in-flight", "8")
+                #expect(ended.exitCode == 2 && ended.errors.contains(option), "\(ended.errors)")
+                #expect(try await cluster.succeed("scan", "--count") == "0\n")
+            }
+            let stream = try await cluster.tenon(
+                "import", "-", "--in-flight", "8",
+                input: (good + ["k100\t2", "z\t1\n"]).joined(separator: "\n"))
+            #expect(stream.exitCode == 3 && stream.errors.contains("line 201"), "\(stream.errors)")
+            #expect(try await cluster.succeed("get", "k100") == "1\n")
+            #expect(try await cluster.tenon("get", "z").exitCode == 1)
+        }
+    }
+
+    @Test func `an import replaces another value only on request`() async throws {
+        try await TestCluster.with(nodes: 1) { cluster in
+            try await cluster.succeed("tablet", "split", "default", "--at", "c")
+            try await cluster.succeed("put", "b", "newer")
+            let text = "a\t1\nb\t2\nc\t3\texpiresAt=2100-01-01T00:00:00Z\n"
+            let lines = text.split(separator: "\n").map { Array($0.utf8) }
+            let file = try await run(lines, into: cluster)
+            #expect(file.exitCode == 2 && file.errors.contains("--replace"), "\(file.errors)")
+            #expect(try await cluster.succeed("scan") == "b\tnewer\n")
+            let stream = try await cluster.tenon("import", "-", input: "a\t1\nb\t2\n")
+            #expect(stream.exitCode == 2 && stream.errors.contains("line 2"), "\(stream.errors)")
+
+            let absent = try await run(lines, into: cluster, "--if-absent")
+            #expect(
+                absent.errors.contains("written 2 skipped 0 refused 0 kept 1"), "\(absent.errors)")
+            #expect(try await cluster.succeed("scan") == "a\t1\nb\tnewer\nc\t3\n")
+            #expect(try await cluster.tenon("get", "c", "--ttl").errors.contains("expires in"))
+
+            #expect(try await run(lines, into: cluster, "--replace").exitCode == 0)
+            #expect(try await cluster.succeed("get", "b") == "2\n")
+            // A repetition finds only equal values.
+            #expect(try await run(lines, into: cluster).errors.contains("written 3 skipped 0"))
         }
     }
 
@@ -102,11 +149,11 @@ struct ImportTests {
             ]
             let ended = try await run([lines[0]], into: cluster)
             #expect(ended.exitCode == 2)
-            #expect(ended.errors.contains("tooLarge: line 1"), "\(ended.errors)")
+            #expect(ended.errors.contains("line 1: the key has over"), "\(ended.errors)")
             let skipped = try await run(lines, into: cluster, "--skip-bad")
             #expect(skipped.exitCode == 0, "\(skipped.errors)")
             // The largest of both fits into one of the smallest segments.
-            #expect(skipped.errors.contains("read 4 written 2 skipped 0 refused 2"))
+            #expect(skipped.errors.contains("read 4 written 2 skipped 2 refused 0"))
             let scanned = try await cluster.tenon("export", "--format", "tsv")
             #expect(scanned.output.split(separator: "\n").count == 2)
             let put = try await cluster.tenon(

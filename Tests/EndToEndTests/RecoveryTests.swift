@@ -113,7 +113,8 @@ struct RecoveryTests {
             var problem = ""
             let isImported = try await Eventually.holds {
                 let imported = try await cluster.tenon(
-                    "import", "-", "--format", "tsv", "--in-flight", "8", input: lines.joined())
+                    "import", "-", "--format", "tsv", "--in-flight", "8", "--replace", "--accept",
+                    "repeated-keys", input: lines.joined())
                 problem = imported.errors
                 guard imported.exitCode == 0 else { return false }
                 // A follower that falls behind gets a snapshot, which bypasses its log.

@@ -51,7 +51,7 @@ def main(cluster, browser):
         cluster.tenon("tablet", "split", "accounts", "--at", border)
     for prefix, count in zip("13579", (40, 90, 60, 120, 70)):
         cluster.tenon("bench", "--keyspace", "accounts", "--key-prefix", prefix, "--workload", "get",
-                      "--keys", count * 10, "--value-size", 20000, "--clients", 16, "--seconds", 1)
+                      "--keys", count * 10, "--value-size", 20000, "--clients", 16, "--seconds", 1, "--keep-keys")
     cluster.tenon("drill", "run", "leader-kill", "--dir", cluster.folder, "--rounds", 1, "--injection", "kill")
     drill = ["drill", "run", "city-loss", "--dir", cluster.folder, "--rounds", 1]
     cluster.tenon(*drill, "--report", cluster.folder / "drill.json")

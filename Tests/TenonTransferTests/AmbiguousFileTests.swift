@@ -11,20 +11,20 @@ import Testing
         ("key,value\n,1\n", 2, "empty"), ("key,value\na,\"1\nb,2\n", 2, "never closed"),
         ("key,value\na,\"1\"2\n", 2, "closing quote"),
         ("key,value,value\n1,2,3\n", 1, "two columns"), ("Title\na,1\nb,2\n", 1, "--skip-lines"),
-        ("key,value,expiresAt\na,1,60\n", 2, "--no-lifetimes"), (#"{"id":1}"#, 1, "--key"),
+        ("key,value,expiresAt\na,1,60\n", 2, "--no-ttl"), (#"{"id":1}"#, 1, "--key"),
         (#"[{"key":"a","value":1}"#, 1, "incomplete"), ("[{}\n{}]", 2, "a comma"),
     ]
     private static let doubted: [(String, Int, String)] = [
         ("a\t1\r\nb\t2\r\n", 1, "--dialect export"), ("a\t1\nb\t2\r\n", 2, "carriage return"),
-        ("a\t\"x\"\n", 1, "quotes are stored"), ("b\t1\na\t\"x\"\n", 2, "quotes around cells"),
-        ("a\tx\\ny\n", 1, "as escapes"), ("b\t1\na\tx\\ny\n", 2, "as text"),
+        ("a\t\"x\"\n", 1, "begins with a quote"), ("b\t1\na\t\"x\"\n", 2, "quotes around cells"),
+        ("a\tx\\ny\n", 1, "escapes or text"), ("b\t1\na\tx\\ny\n", 2, "as text"),
         ("\t\na\t1\n", 1, "empty key"), ("Who\tSum\na\t1\n", 1, "--header"),
-        ("Title\t\n\t\na\t1\n", 1, "--skip-lines 1"), ("Title\nkey,value\na,1\n", 2, "title"),
+        ("Title\t\n\t\na\t1\n", 1, "--skip-lines 1"), ("b,2\nkey,value\na,1\n", 1, "title"),
         ("Kunde\tStadt\na\tOslo\n", 1, "--header"), ("Land,2024\nNO,5\n", 1, "--header"),
         ("key,value\na, 1\n", 2, "--trim"), ("key,value\na,1\nTotal,1\n", 3, "total"),
-        ("key,value\n-,EUR\na,1\nb,2\n", 2, "units"), ("key,value\na,1\na,2\n", 3, "line 2"),
-        ("key,value\na\u{A0},1\n", 2, "invisible"), ("key,value,x\na,1,2\n", 1, "not stored"),
-        (#"{"key":"a","value":1,"ttl":5}"#, 1, "not stored"), ("key,a,a\n1,2,3\n", 1, "twice"),
+        ("key,value\n-,EUR\na,1\nb,2\n", 2, "units"),
+        ("key,value\na\u{A0},1\n", 2, "invisible"), ("key,value,x\na,1,2\n", 1, "not be stored"),
+        (#"{"key":"a","value":1,"ttl":5}"#, 1, "not be stored"),
         ("key,value\n6.22202E+18,1\n", 2, "rounded"), ("key;value\n6,2E+18;1\n", 2, "rounded"),
     ]
 
@@ -34,11 +34,16 @@ import Testing
     }
 
     @Test(arguments: doubted)
-    func `a warning names the line and the cause`(text: String, line: Int, words: String) {
-        Reading(text).expectWarning(line: line, words)
+    func `a doubt names the line and the cause`(text: String, line: Int, words: String) {
+        Reading(text).expectDoubt(line: line, words)
     }
 
-    @Test func `an option decides, and ends the warning`() {
+    @Test func `a form that loses nothing gets only a note`() {
+        Reading("Title\nkey,value\na,1\n").expectNote(line: 2, "title")
+        Reading("key,a,a\n1,2,3\n").expectNote(line: 1, "twice")
+    }
+
+    @Test func `an option decides, and ends the doubt`() {
         let file = "a\t\"C:\\new\"\r\n"
         let readings: [(Reading, String)] = [
             (Reading(file) { $0.dialect = .export }, "a=\"C:\new\"\r"),
@@ -47,6 +52,8 @@ import Testing
             (Reading("a;1,5") { $0.delimiter = UInt8(ascii: ";") }, "a=1,5"),
             (Reading("x,y\na,b") { $0.hasHeader = true }, "a=b"),
             (Reading("key,value") { $0.hasHeader = false }, "key=value"),
+            (Reading("key,value\n1E+18,1") { $0.accepted = [.roundedKeys] }, "1E+18=1"),
+            (Reading("key,value\na\u{A0},1") { $0.accepted = [.invisibleCharacters] }, "a\u{A0}=1"),
             (Reading("a , 1") { $0.trims = true }, "a=1"),
             (Reading("\"Title\r\na,1") { $0.skippedLines = 1 }, "a=1"),
         ]

@@ -31,6 +31,11 @@ import Testing
             }
             let reading = Reading(bytes: export(records, as: format)) { $0.format = format }
             #expect(reading.records == records && reading.errors.isEmpty, "\(reading)")
+            let named = Reading(bytes: export(records, as: format)) {
+                $0.format = format
+                $0.dialect = format == .tsv ? .export : nil
+            }
+            #expect(named.records == records && named.errors + named.doubts == [], "\(named)")
         }
     }
 
@@ -41,10 +46,10 @@ import Testing
             export(records, as: .ndjson) == Array(#"{"key":"a\t","value":"\"x\"\\\n\r"}\#n"#.utf8))
     }
 
-    @Test func `an old export or script keeps its meaning, with a warning`() {
+    @Test func `an old export or script keeps its meaning, with a doubt`() {
         let old = Reading("\"a\"\t\"1\"\r\n\"b\"\tC:\\new\r\n") { $0.format = .tsv }
         old.expect("\"a\"=\"1\"\r", "\"b\"=C:\new\r")
-        old.expectWarning(line: 1, "carriage return")
+        old.expectDoubt(line: 1, "carriage return")
         Reading("b\t\"1\"\na\tx\\ny\rz") { $0.format = .tsv }.expect("b=\"1\"", "a=x\ny\rz")
     }
 
@@ -68,6 +73,28 @@ import Testing
         }
         let harmless = export([TransferRecord(key: "a;b", value: "x=1;y=-2")], as: .csv)
         #expect(String(decoding: harmless, as: UTF8.self).contains(#""a;b","x=1;y=-2""#))
+    }
+
+    @Test(arguments: ["=1+1", "+A1", "-1+1", "@A1", " =1", "\"=1\"", "x;=1", "x,-A1", "x\r=1"])
+    func `a formula in TSV is in base64`(cell: String) {
+        for record in [
+            TransferRecord(key: Bytes(cell), value: "1"),
+            TransferRecord(key: "a", value: Bytes(cell)),
+        ] {
+            let file = export([record], as: .tsv)
+            #expect(String(decoding: file, as: UTF8.self).hasSuffix("\tencoding=base64\n"))
+            #expect(Reading(bytes: file) { $0.dialect = .export }.records == [record])
+        }
+    }
+
+    @Test(arguments: ["-20.50", "+49 30 1234", "a=b", "x-y", "[1,-2]", #"{"a":-1,"b":"@"}"#])
+    func `a number or a text in TSV stays readable`(cell: String) {
+        let file = export([TransferRecord(key: "a", value: Bytes(cell))], as: .tsv)
+        #expect(file == Array("a\t\(cell)\n".utf8))
+    }
+
+    @Test func `an export that is cut within its last line is refused`() {
+        Reading("a\t100\nb\t95") { $0.dialect = .export }.expectError(line: 2, "cut")
     }
 
     @Test(arguments: TransferFormat.allCases)

@@ -43,7 +43,7 @@ struct GeneratedStatement {
     var lines: [String] { ([Self.header] + rows).map(line) }
 
     func read(_ lines: [String]) -> Reading {
-        Reading(lines.joined(separator: "\n")) { ($0.key, $0.value) = (key, "amount") }
+        Reading(lines.joined(separator: "\n") + "\n") { ($0.key, $0.value) = (key, "amount") }
     }
 
     /// Returns the lines with one damaged or further row, and the number of its line.

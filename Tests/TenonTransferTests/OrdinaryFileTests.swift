@@ -50,8 +50,10 @@ import Testing
             Reading(start + "上海浦东发展银行") { $0.encoding = "gb18030" }
                 .expectError(line: line, "omit --encoding")
             Reading(start + "Köln") { $0.encoding = "windows-1252" }
-                .expectWarning(line: line, "omit --encoding")
+                .expectDoubt(line: line, "omit --encoding")
         }
+        Reading("key,value\na,ö\n") { ($0.encoding, $0.accepted) = ("latin1", [.encoding]) }
+            .expectClean("a=Ã¶")
         let right = Array("key,value\na,".utf8) + [0xC3, 0xB6, 0xD5, 0xC5]
         #expect(Reading(bytes: right) { $0.encoding = "gb18030" }.warnings == [])
         #expect(Reading("key,value\na,Köln") { $0.encoding = "utf-8" }.warnings == [])
@@ -69,6 +71,27 @@ import Testing
         Reading("key\tvalue\npath\tC:\\new\n").expect(#"path=C:\new"#)
         Reading("a\tC:\\new\nb\tC:\\data\n") { $0.format = .tsv }.expect(
             #"a=C:\new"#, #"b=C:\data"#)
+    }
+
+    @Test func `a key can have several columns`() {
+        func read(_ text: String) -> Reading {
+            Reading(text) { ($0.key, $0.furtherKeys, $0.value) = ("who", ["card.n"], "sum") }
+        }
+        read("card.n,who,sum\n1,al,5\n2,al,6\n").expectClean("al/1=5", "al/2=6")
+        read(#"{"who":"al","card":{"n":1},"sum":5}"#).expectClean("al/1=5")
+        read("card.n,who,sum\n,al,5\n").expectError(line: 2, "column 1 is empty")
+        read(#"{"who":"al","sum":5}"#).expectError(line: 1, "is missing")
+    }
+
+    @Test func `the members of an object can be the records`() {
+        let file = "{\n \"a,}\": \"1\\\"\",\n \"b\": {\"c\": [1.10, {}]},\n \"c\": 2\n}\n"
+        Reading(file).expectError(line: 1, "--members")
+        Reading(bytes: Array(file.utf8), pieceBytes: 1) { $0.readsMembers = true }
+            .expectClean("a,}=1\"", #"b={"c":[1.10,{}]}"#, "c=2")
+        Reading(String(file.dropLast(2))) { $0.readsMembers = true }.expectError(
+            line: 4, "incomplete")
+        Reading(#"{"a":null}"#) { $0.readsMembers = true }.expectError(line: 1, "null")
+        Reading("[1]") { $0.readsMembers = true }.expectError(line: 1, "needs a JSON object")
     }
 
     @Test func `pieces may end within a character, a quote or a line end`() {

@@ -6,7 +6,11 @@ import Testing
 /// The result of reading a whole file.
 struct Reading: Equatable {
     var records: [TransferRecord] = []
+    /// The doubts, the notes and the skipped rows.
     var warnings: [String] = []
+    var doubts: [String] = []
+    /// The number of records before the first doubt, which a stream writes.
+    var undoubted = 0
     var errors: [String] = []
 
     /// The records as `key=value`.
@@ -40,8 +44,13 @@ struct Reading: Equatable {
 
     private mutating func add(_ finding: Finding) {
         switch finding {
-        case .record(let record, _): records.append(record)
-        case .warning(let text, let line), .skipped(let text, let line):
+        case .record(let record, _):
+            records.append(record)
+            if doubts.isEmpty { undoubted += 1 }
+        case .doubt(let text, let line):
+            doubts.append("line \(line): \(text)")
+            warnings.append("line \(line): \(text)")
+        case .note(let text, let line), .skipped(let text, let line):
             warnings.append("line \(line): \(text)")
         case .invalid(let text, let line): errors.append("line \(line): \(text)")
         }
@@ -51,9 +60,20 @@ struct Reading: Equatable {
         #expect(pairs == wanted && errors.isEmpty, "\(self)", sourceLocation: place)
     }
 
-    func expectWarning(line: Int, _ words: String, at place: SourceLocation = #_sourceLocation) {
-        let isFound = warnings.contains { $0.hasPrefix("line \(line): ") && $0.contains(words) }
+    /// Expects these records, and nothing that stops an import.
+    func expectClean(_ wanted: String..., at place: SourceLocation = #_sourceLocation) {
+        #expect(pairs == wanted && errors + doubts == [], "\(self)", sourceLocation: place)
+    }
+
+    func expectDoubt(line: Int, _ words: String, at place: SourceLocation = #_sourceLocation) {
+        let isFound = doubts.contains { $0.hasPrefix("line \(line): ") && $0.contains(words) }
         #expect(isFound, "\(self)", sourceLocation: place)
+    }
+
+    /// Expects a note or a skipped row, which stops no import.
+    func expectNote(line: Int, _ words: String, at place: SourceLocation = #_sourceLocation) {
+        let isFound = warnings.contains { $0.hasPrefix("line \(line): ") && $0.contains(words) }
+        #expect(isFound && doubts.isEmpty, "\(self)", sourceLocation: place)
     }
 
     func expectError(line: Int?, _ words: String, at place: SourceLocation = #_sourceLocation) {

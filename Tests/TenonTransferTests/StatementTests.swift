@@ -52,8 +52,8 @@ import Testing
         read("to,ref\nTOTAL,7\n") { ($0.value, $0.skipsNotes) = ("to", true) }.expect("7=TOTAL")
         read("ref,a,\nr,1,200,\n").expectError(line: 2, "--ragged")
         read("ref,a,b\nr,1\n") { $0.isRagged = false }.expectError(line: 2, "3 columns")
-        read("ref,a,b\nr,1\n").expectWarning(line: 2, "--ragged")
-        read(Self.clean + "Total,,1\n").expectWarning(line: 4, "--no-skip-notes")
+        read("ref,a,b\nr,1\n").expectNote(line: 2, "--no-ragged")
+        read(Self.clean + "Total,,1\n").expectDoubt(line: 4, "--no-skip-notes")
     }
 
     @Test func `options keep the marks, and make keys unique`() {
@@ -61,7 +61,7 @@ import Testing
         Reading("key,value\na,\"\tindented\"\n").expect("a=\tindented")
         read("ref,a\nr,1\nr,2\n,3\n") { ($0.value, $0.appendsLine) = ("a", true) }
             .expect("r/000000002=1", "r/000000003=2", "/000000004=3")
-        Reading("path\tsha256\nsrc/a\tab12f\nsrc/b\tcd34e\n").expectWarning(line: 1, "--header")
+        Reading("path\tsha256\nsrc/a\tab12f\nsrc/b\tcd34e\n").expectDoubt(line: 1, "--header")
         #expect(Reading("user1\tvalue1\nuser2\tvalue2\n").warnings == [])
     }
 

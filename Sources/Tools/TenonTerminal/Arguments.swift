@@ -16,6 +16,11 @@ extension CommandConfiguration {
 /// The help of options whose values are of a common kind.
 extension ArgumentHelp {
     package static func time(_ text: String) -> Self { Self(text, valueName: "time") }
+    package static func moment(_ text: String) -> Self {
+        Self(
+            "\(text) at this version, or at a time such as 2030-01-31T08:15:00Z.", valueName: "when"
+        )
+    }
     package static func size(_ text: String) -> Self { Self(text, valueName: "size") }
     package static func file(_ text: String) -> Self { Self(text, valueName: "file") }
     package static func dir(_ text: String) -> Self { Self(text, valueName: "dir") }

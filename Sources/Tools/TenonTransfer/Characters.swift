@@ -9,6 +9,8 @@ extension UInt8 {
     static var comma: UInt8 { 0x2C }
     static var dot: UInt8 { 0x2E }
     static var backslash: UInt8 { 0x5C }
+    /// The slash between the parts of a key.
+    static var keySeparator: UInt8 { 0x2F }
 
     var isLineEnd: Bool { self == .lineFeed || self == .carriageReturn }
     var isBlank: Bool { self == .space || self == .tab || isLineEnd }

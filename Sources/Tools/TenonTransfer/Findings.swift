@@ -8,33 +8,45 @@ package enum Finding: Hashable, Sendable {
     case invalid(String, line: Int)
     /// A row that is no record, such as a total.
     case skipped(String, line: Int)
-    /// A place with two meanings. The text names the chosen meaning, and the option for the other.
-    case warning(String, line: Int)
+    /// A place with two meanings, or with data that is probably wrong. It precedes the affected
+    /// records, and its text names the option that decides.
+    case doubt(String, line: Int)
+    /// A remark on the form of the file. No data is lost or changed.
+    case note(String, line: Int)
+
+    fileprivate var line: Int {
+        switch self {
+        case .record(_, let line), .invalid(_, let line), .skipped(_, let line): line
+        case .doubt(_, let line), .note(_, let line): line
+        }
+    }
 }
 
 /// The findings that the caller has not taken yet.
 struct Findings {
-    /// The cause of a warning.
-    enum Doubt: CaseIterable {
+    /// The cause of a doubt or of a note.
+    enum Cause: CaseIterable {
         case dialect, backslash, quotes, carriageReturn, invisible, emptyKey, spaces
-        case title, header, repeatedHeader, repeatedKey, roundedKey, unusedColumn
+        case title, header, repeatedHeader, roundedKey, unusedColumn
         case guards, shortRow, unnamedColumn, repeatedName, innerQuotes, encoding
-        case shift, cellCount, surplus, pastHeader, note
+        case swallowedRows, cellCount, surplus, pastHeader, note
     }
 
     /// The size of the values at which a parser pauses, in bytes.
     private static let bytesMax = 4 << 20
-    /// The number of rows that get a warning of their own for one cause.
+    /// The number of rows that get a doubt of their own for one cause.
     private static let namedRowsMax = 20
-    /// The number of further rows whose lines the last warning lists.
+    /// The number of further rows whose lines the last doubt lists.
     private static let listedRowsMax = 10
 
+    /// The first line that a later row can put in doubt. The findings from this line on wait.
+    var undecidedLine: Int?
     private var list: [Finding] = []
     private var bytes = 0
     /// The first line for each cause.
-    private var reported: [Doubt: Int] = [:]
-    /// The number of doubtful rows for each cause, and the last lines that have no warning.
-    private var rows: [Doubt: (count: Int, lines: [Int])] = [:]
+    private var reported: [Cause: Int] = [:]
+    /// The number of doubtful rows for each cause, and the last lines that have no doubt.
+    private var rows: [Cause: (count: Int, lines: [Int])] = [:]
 
     /// Whether the caller should take the findings before more are added.
     var isFull: Bool { bytes >= Self.bytesMax }
@@ -52,53 +64,70 @@ struct Findings {
 
     mutating func skip(line: Int, _ reason: String) { list.append(.skipped(reason, line: line)) }
 
-    /// Adds a warning, unless its cause is already reported.
-    mutating func warn(_ doubt: Doubt, line: Int, _ text: @autoclosure () -> String) {
-        guard reported[doubt] == nil else { return }
-        reported[doubt] = line
-        list.append(.warning(text(), line: line))
+    /// Adds a note, unless its cause is already reported.
+    mutating func note(_ cause: Cause, line: Int, _ text: @autoclosure () -> String) {
+        guard reported[cause] == nil else { return }
+        reported[cause] = line
+        list.append(.note(text(), line: line))
     }
 
-    /// Whether the one warning for this cause names this line.
-    func hasWarned(of doubt: Doubt, line: Int) -> Bool { reported[doubt] == line }
+    /// Adds a doubt that concerns the whole file, unless its cause is already reported.
+    mutating func doubt(_ cause: Cause, line: Int, _ text: @autoclosure () -> String) {
+        guard reported[cause] == nil else { return }
+        reported[cause] = line
+        insertDoubt(text(), line: line)
+    }
 
-    /// Adds a warning that concerns only this row. ``finish()`` counts the rows beyond a limit.
-    mutating func warnOfRow(_ doubt: Doubt, line: Int, _ text: @autoclosure () -> String) {
-        var (count, lines) = rows[doubt] ?? (0, [])
+    /// Whether the one finding for this cause names this line.
+    func hasReported(_ cause: Cause, line: Int) -> Bool { reported[cause] == line }
+
+    /// Adds a doubt that concerns only this row. ``finish()`` counts the rows beyond a limit.
+    mutating func doubtRow(_ cause: Cause, line: Int, _ text: @autoclosure () -> String) {
+        var (count, lines) = rows[cause] ?? (0, [])
         count += 1
         if count <= Self.namedRowsMax {
-            list.append(.warning(text(), line: line))
+            insertDoubt(text(), line: line)
         } else {
             lines = lines.suffix(Self.listedRowsMax - 1) + [line]
         }
-        rows[doubt] = (count, lines)
+        rows[cause] = (count, lines)
     }
 
-    /// Reports the doubtful rows that have no warning yet, at the end of the file.
+    private mutating func insertDoubt(_ text: String, line: Int) {
+        let record = list.firstIndex { if case .record = $0 { $0.line >= line } else { false } }
+        list.insert(.doubt(text, line: line), at: record ?? list.count)
+    }
+
+    /// Reports the doubtful rows that have no finding yet, at the end of the file.
     mutating func finish() {
-        for doubt in Doubt.allCases {
-            guard let (count, lines) = rows.removeValue(forKey: doubt), let last = lines.last
+        for cause in Cause.allCases {
+            guard let (count, lines) = rows.removeValue(forKey: cause), let last = lines.last
             else { continue }
-            let cause = doubt == .note ? "can be notes or totals" : "can have shifted cells"
+            let sign = cause == .note ? "can be notes or totals" : "can have shifted cells"
             let text =
-                "further stored rows that \(cause): \(count - Self.namedRowsMax), the last in the "
+                "further rows that \(sign): \(count - Self.namedRowsMax), the last in the "
                 + "lines \(lines.map(String.init).joined(separator: ", "))"
-            list.append(.warning(text, line: last))
+            list.append(.doubt(text, line: last))
         }
     }
 
-    /// Warns of a column or a member beside `key` and `value`.
-    mutating func warnOfUnused(_ name: String, line: Int) {
-        warn(
+    /// Doubts a column or a member beside `key` and `value`.
+    mutating func doubtUnused(_ name: String, line: Int) {
+        doubt(
             .unusedColumn, line: line,
-            "\(name.cited) is not stored; confirm with --key key --value value, "
+            "\(name.cited) would not be stored; confirm with --key key --value value, "
                 + "or store whole rows with --key key")
     }
 
-    /// Returns the findings, and forgets them.
+    /// Returns the findings before ``undecidedLine``, and forgets them.
     mutating func take() -> [Finding] {
         bytes = 0
-        return exchange(&list, with: [])
+        guard let undecidedLine else { return exchange(&list, with: []) }
+        let decided = list.prefix {
+            if case .record = $0 { $0.line < undecidedLine } else { true }
+        }
+        list.removeFirst(decided.count)
+        return Array(decided)
     }
 }
 
@@ -121,6 +150,10 @@ extension InputError {
     static let notText = InputError(
         "not UTF-8, or not in the named encoding: use --encoding, such as gb18030 or windows-1252")
 
+    /// The error for a last line without its end, in a format that ends each line.
+    static let cutLine = InputError(
+        "the line has no end, so the file is probably cut: copy it again, or add the line feed")
+
     /// Creates an error that names its line.
     init(line: Int, _ problem: String) { self.init("line \(line): \(problem)") }
 
@@ -130,6 +163,6 @@ extension InputError {
         throw InputError(
             line: line,
             "the record has over \(RecordReader.recordBytesMax) bytes: look for an open quote, "
-                + "or name the --format")
+                + "name the --format, or use --records or --members in JSON")
     }
 }

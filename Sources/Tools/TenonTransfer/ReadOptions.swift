@@ -8,6 +8,26 @@ package struct ReadOptions: Sendable {
         case quoted
         /// Quotes and backslashes are text.
         case plain
+        /// The text format of PostgreSQL's `COPY`.
+        case postgres
+        /// MySQL's `INTO OUTFILE` without quotes.
+        case mysql
+        /// MySQL's `INTO OUTFILE` with commas, and with `ENCLOSED BY '"'`.
+        case mysqlCSV = "mysql-csv"
+        /// The output of `mysql --batch`.
+        case mysqlBatch = "mysql-batch"
+    }
+
+    /// Doubtful data that the user accepts, and that no other option describes.
+    package enum Acceptance: String, CaseIterable, Sendable {
+        /// Of records with one key, the last one stays.
+        case repeatedKeys = "repeated-keys"
+        /// Records whose lifetime has ended are skipped.
+        case expired
+        case roundedKeys = "rounded-keys"
+        case invisibleCharacters = "invisible-characters"
+        /// The named encoding applies, although the file is also valid UTF-8.
+        case encoding
     }
 
     /// The path of the file. Its extension hints at the format.
@@ -19,6 +39,8 @@ package struct ReadOptions: Sendable {
     package var delimiter: UInt8?
     /// The name of the column with the keys, or its number from 1.
     package var key: String?
+    /// The columns whose cells follow in each key, each behind a slash.
+    package var furtherKeys: [String] = []
     /// The name of the column with the values, or its number from 1.
     package var value: String?
     package var hasHeader: Bool?
@@ -32,6 +54,9 @@ package struct ReadOptions: Sendable {
     package var appendsLine = false
     /// The name of the JSON member whose array has the records.
     package var records: String?
+    /// Whether each member of a JSON object is a record, with its name as the key.
+    package var readsMembers = false
+    package var accepted: Set<Acceptance> = []
     /// The number of lines at the start that are ignored.
     package var skippedLines = 0
     package var keepsLifetimes = true
@@ -50,5 +75,13 @@ package struct ReadOptions: Sendable {
     }
 
     /// Whether the records have the columns of an export, so that `expiresAt` is a lifetime.
-    var usesOwnColumns: Bool { key == nil && value == nil || key == "key" && value == "value" }
+    var usesOwnColumns: Bool {
+        key == nil && value == nil || key == "key" && value == "value" && furtherKeys.isEmpty
+    }
+
+    /// Whether an option has a meaning only for JSON.
+    var describesJSON: Bool { records != nil || readsMembers }
+
+    /// The syntax of the named dialect; nil unless a database has written the file.
+    var dump: DumpSyntax? { dialect.flatMap(DumpSyntax.init) }
 }

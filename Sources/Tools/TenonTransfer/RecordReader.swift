@@ -17,7 +17,19 @@ package struct RecordReader {
         ([0x1F, 0x8B], "the file is compressed: use `zcat FILE | tenon import -`"),
         ([0x50, 0x4B, 3, 4], "the file is a workbook or a ZIP archive: save the table as CSV"),
         ([0xD0, 0xCF, 0x11, 0xE0], "the file is a workbook: save the table as CSV"),
+        (Array("--\n-- PostgreSQL database".utf8), postgresDump),
+        (Array("PGDMP".utf8), postgresDump),
+        (Array("PGCOPY\n".utf8), postgresDump), (Array("-- MySQL dump".utf8), mysqlDump),
+        (Array("-- MariaDB dump".utf8), mysqlDump), (Array("/*M!999999".utf8), mysqlDump),
+        (Array("SQLite format 3\0".utf8), "the file is a database of SQLite: save a table as CSV"),
+        (Array("REDIS00".utf8), "the file is a snapshot of Redis: save its keys as JSON"),
     ]
+    private static let postgresDump =
+        #"the file is a script or an archive of PostgreSQL: write one table with `\copy TABLE to "#
+        + "FILE`, and use --dialect postgres"
+    private static let mysqlDump =
+        "the file is a script of MySQL: write one table with `SELECT … INTO OUTFILE`, and use "
+        + "--dialect mysql"
 
     private let options: ReadOptions
     /// The bytes that have arrived before the choice of a parser.
@@ -46,7 +58,7 @@ package struct RecordReader {
             let text = try chooseParser(for: Array(exchange(&start, with: [])[..<end]))
             try parser?.read(text, isLast: false, into: &findings)
         }
-        try evidence?.read(rest, isLast: isLast, into: &findings)
+        try evidence?.read(rest, isSample: false, isLast: isLast, into: &findings)
         return try parse(decoder?.decode(rest, isLast: isLast) ?? rest)
     }
 
@@ -74,8 +86,9 @@ package struct RecordReader {
             }
             if let encoding {
                 decoder = try TextDecoder(encoding: encoding)
-                evidence = UTF8Evidence(against: encoding)
-                try evidence?.read(sample, isLast: false, into: &findings)
+                evidence = UTF8Evidence(
+                    against: encoding, isConfirmed: options.accepted.contains(.encoding))
+                try evidence?.read(sample, isSample: true, isLast: false, into: &findings)
             }
         }
         var text = decoder?.decode(sample, isLast: false) ?? sample
@@ -110,7 +123,7 @@ private struct SampleEnd {
         guard start.count >= RecordReader.sampleBytes else { return nil }
         let isTSV = options.likelyFormat == .tsv
         let isTable = isTSV || options.likelyFormat == .csv
-        let isJSON = options.records != nil || options.likelyFormat != nil && !isTable
+        let isJSON = options.describesJSON || options.likelyFormat != nil && !isTable
         let head = start.prefix(RecordReader.sampleBytes)
         let tabs = head.prefix { $0 != .lineFeed }.count { $0 == .tab }
         let mayBeExport = tabs <= TabSeparated.tabsMax && (tabs > 0 || isTSV)

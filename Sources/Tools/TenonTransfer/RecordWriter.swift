@@ -25,7 +25,7 @@ package struct RecordWriter {
     package var warning: String? {
         guard widenedLines > 0 else { return nil }
         return "\(widenedLines) of the lines have a further cell, expiresAt or encoding: a value "
-            + "ends at the second tab; --no-lifetimes omits expiresAt"
+            + "ends at the second tab; --no-ttl omits expiresAt"
     }
 
     /// Appends a record to `output`.

@@ -16,14 +16,15 @@
 //
 // ## Outputs
 //
-// - Records, invalid lines and warnings, each with its line number.
+// - Records, invalid lines, doubts and notes, each with its line number.
 // - The bytes of an export.
 //
 // ## Invariants
 //
 // - With the name of its format, each export reads back byte for byte.
 // - The start of a file decides how the whole file is read. The size of the pieces has no effect.
-// - If a file can have two meanings, a warning or an error names the option that decides.
+// - If a file can have two meanings, a doubt or an error names the option that decides.
+// - A doubt arrives before the record that it concerns.
 // - The memory depends on the longest record, and not on the size of the file.
 //
 // ## Where to read first

@@ -45,7 +45,7 @@ package struct TransferRecord: Hashable, Sendable {
         guard text.contains("T"), let moment = Timestamp(moment: text) else {
             throw InputError(
                 "expiresAt is \(text.cited): write a time such as 2030-01-31T08:15:00Z, "
-                    + "or use --no-lifetimes")
+                    + "or use --no-ttl")
         }
         expiresAt = moment.wallTime
     }

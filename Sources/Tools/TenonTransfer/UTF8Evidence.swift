@@ -9,6 +9,8 @@ struct UTF8Evidence {
     private static let charactersMin = 8
 
     private let encoding: String
+    /// Whether the user has confirmed the encoding for a file that can be UTF-8.
+    private let isConfirmed: Bool
     private var counter = LineCounter()
     private var isValid = true
     /// The line of the first byte beyond ASCII.
@@ -18,18 +20,24 @@ struct UTF8Evidence {
     private var characters: Set<[UInt8]> = []
 
     /// Returns nil for the encodings of Unicode.
-    init?(against encoding: String) {
+    init?(against encoding: String, isConfirmed: Bool) {
         guard !["UTF", "UCS"].contains(encoding.prefix(3).uppercased()) else { return nil }
         self.encoding = encoding
+        self.isConfirmed = isConfirmed
     }
 
     /// Reads the next piece of the file. Throws an error if the file is certainly UTF-8.
-    mutating func read(_ piece: [UInt8], isLast: Bool, into findings: inout Findings)
+    ///
+    /// The first record beyond ASCII must not pass, so the sample or else that line decides.
+    mutating func read(
+        _ piece: [UInt8], isSample: Bool, isLast: Bool, into findings: inout Findings
+    )
         throws(InputError)
     {
         for byte in piece {
             guard isValid else { return }
             let line = counter.count(byte)
+            if byte.isLineEnd, !isSample, pending.isEmpty { doubt(&findings) }
             guard byte >= 0x80 || !pending.isEmpty else { continue }
             firstLine = firstLine ?? line
             pending.append(byte)
@@ -42,10 +50,14 @@ struct UTF8Evidence {
                     "the file is UTF-8, and \(encoding.cited) would garble it: omit --encoding")
             }
         }
-        guard isLast, isValid, pending.isEmpty, let firstLine else { return }
-        findings.warn(
+        if isSample || isLast { doubt(&findings) }
+    }
+
+    private func doubt(_ findings: inout Findings) {
+        guard isValid, !isConfirmed, !characters.isEmpty, let firstLine else { return }
+        findings.doubt(
             .encoding, line: firstLine,
-            "the file is read as \(encoding.cited), but is also valid UTF-8; if this line is "
-                + "garbled, omit --encoding")
+            "the line is also valid UTF-8, which \(encoding.cited) would garble; omit --encoding, "
+                + "or confirm with --accept encoding")
     }
 }

@@ -48,13 +48,30 @@ extension Keyspace {
         _ records: [(key: Bytes, value: Bytes)], lifetimes: [Int: TimeSpan] = [:],
         pace: BulkPace? = nil, timeout: Duration? = nil
     ) async throws(TenonError) -> [Version] {
+        try await run(PutJob(records: records, lifetimes: lifetimes, pace: pace, timeout: timeout))
+            .compactMap { $0 }
+    }
+
+    /// Writes records with different keys, each under its own condition.
+    ///
+    /// - Returns: The version of each record; nil if the record is not written, because a condition
+    ///   of any record in its request did not hold.
+    package func putMany(
+        _ records: [(key: Bytes, value: Bytes)], if conditions: [Condition],
+        lifetimes: [Int: TimeSpan], pace: BulkPace
+    ) async throws(TenonError) -> [Version?] {
+        try await run(
+            PutJob(records: records, conditions: conditions, lifetimes: lifetimes, pace: pace))
+    }
+
+    private func run(_ job: PutJob) async throws(TenonError) -> [Version?] {
+        let records = job.records
         let keys = records.map(\.key)
         try Keyspace.check(keys)
         for record in records { try Keyspace.check(value: record.value) }
-        var deadline = client.deadline(after: timeout)
+        var deadline = client.deadline(after: job.timeout)
         var versions = [Version?](repeating: nil, count: records.count)
         var left = Array(records.indices)
-        let job = PutJob(records: records, lifetimes: lifetimes, pace: pace, timeout: timeout)
         // If a tablet was split, the next pass assigns its remaining records to the new tablets.
         while !left.isEmpty {
             let ends = await put(job, in: try await byTablet(keys, left, deadline), deadline)
@@ -64,25 +81,39 @@ extension Keyspace {
                 let isPartDone = versions.contains { $0 != nil }
                 throw isPartDone ? error.afterAPart : error.settled
             }
-            left.removeAll { versions[$0] != nil }
-            if pace != nil, ends.contains(where: { !$0.written.isEmpty }) {
-                deadline = client.deadline(after: timeout)
+            let unmet = Set(ends.flatMap(\.unmet))
+            left.removeAll { versions[$0] != nil || unmet.contains($0) }
+            if job.pace != nil, !unmet.isEmpty || ends.contains(where: { !$0.written.isEmpty }) {
+                deadline = client.deadline(after: job.timeout)
             }
         }
-        return versions.compactMap { $0 }
+        return versions
     }
 
     /// The arguments of a call of `putMany`.
     private struct PutJob: Sendable {
         let records: [(key: Bytes, value: Bytes)]
+        /// The condition of each record; empty if no record has one.
+        var conditions: [Condition] = []
         let lifetimes: [Int: TimeSpan]
         let pace: BulkPace?
-        let timeout: Duration?
+        var timeout: Duration?
+
+        /// Returns the request for the records with these indices.
+        func transaction(for places: ArraySlice<Int>) -> Transaction {
+            let checked = conditions.isEmpty ? [] : places
+            return Transaction(
+                conditions: checked.map {
+                    KeyCondition(key: records[$0].key, condition: conditions[$0])
+                }, then: places.map { Operation(put: records[$0], for: lifetimes[$0]) }, else: [])
+        }
     }
 
     /// The result of the requests for one tablet.
     private struct PutEnd: Sendable {
         var written: [(place: Int, version: Version)] = []
+        /// The records of the requests in which a condition did not hold.
+        var unmet: [Int] = []
         /// Nil if all records are written, or if the rest belongs to other tablets now.
         var error: TenonError?
     }
@@ -155,9 +186,12 @@ extension Keyspace {
             let (part, began) = (rest.prefix(size.count), ClientLoop.now)
             let deadline = job.pace == nil ? deadline : client.deadline(after: job.timeout)
             do throws(TenonError) {
-                let puts = part.map { Operation(put: job.records[$0], for: job.lifetimes[$0]) }
-                let version = try await putPart(puts, in: tablet, deadline)
-                end.written += part.map { ($0, version) }
+                if let version = try await putPart(job.transaction(for: part), in: tablet, deadline)
+                {
+                    end.written += part.map { ($0, version) }
+                } else {
+                    end.unmet += part
+                }
             } catch {
                 if error.kind != .moved || error.outcome != .notApplied { end.error = error }
                 break
@@ -170,16 +204,16 @@ extension Keyspace {
         return end
     }
 
+    /// Returns nil if a condition does not hold.
     private func putPart(
-        _ puts: [Operation], in tablet: TabletDescriptor, _ deadline: Instant
-    ) async throws(TenonError) -> Version {
+        _ puts: Transaction, in tablet: TabletDescriptor, _ deadline: Instant
+    ) async throws(TenonError) -> Version? {
         let (outcome, _) = try await commit(
-            .transaction(Transaction(conditions: [], then: puts, else: [])),
-            .part(tablet.id, tablet.generation), deadline)
-        guard case .transaction(let version, _, _) = outcome else {
+            .transaction(puts), .part(tablet.id, tablet.generation), deadline)
+        guard case .transaction(let version, let succeeded, _) = outcome else {
             throw outcome.unexpectedAnswer
         }
-        return version
+        return succeeded ? version : nil
     }
 
     /// Returns the number of records that fit into the next request, at least 1, and their bytes.

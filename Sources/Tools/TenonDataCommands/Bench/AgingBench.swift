@@ -16,20 +16,20 @@ struct AgingBench: Sendable {
 
     let kind: AgingLoad.Kind
     let plan: BenchPlan
-    let keyPrefix: String
+    let keyPrefix: Bytes
     /// The number of written records, as a multiple of the live records.
     let history: Int
     /// The time without writes before the final measurement.
     let rest: Duration
 
     /// The prefix of all keys. A run first deletes these keys, which an earlier run may have left.
-    private var prefix: String { "\(keyPrefix)tenon-bench/\(kind.rawValue)/" }
+    private var prefix: [UInt8] { keyPrefix.array + "tenon-bench/\(kind.rawValue)/".utf8 }
 
     /// Runs the benchmark.
     func run(_ threads: BenchThreads) async throws -> AgingReport {
         let client = threads.first
         let keyspace = client.keyspace(plan.keyspace)
-        _ = try await keyspace.deleteRange(prefix: prefix)
+        _ = try await keyspace.deleteRange(prefix: Bytes(prefix))
         defer { Console.progressEnded() }
         var workers = loads.enumerated().map { AgingWorker($1, threads.keyspace(of: $0)) }
         let clients = workers.count
@@ -61,7 +61,7 @@ struct AgingBench: Sendable {
         let clients = min(plan.clients, keys)
         return (0..<clients).map { number in
             AgingLoad(
-                kind, prefix: Bytes("\(prefix)\(hexadecimal(UInt64(number), digits: 4))/"),
+                kind, prefix: Bytes(prefix + "\(hexadecimal(UInt64(number), digits: 4))/".utf8),
                 liveCount: (keys + number) / clients, valueBytes: plan.keys.valueSize)
         }
     }

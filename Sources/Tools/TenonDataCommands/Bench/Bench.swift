@@ -3,7 +3,6 @@ import Foundation
 import TenonChecker
 import TenonClient
 import TenonCore
-import TenonDrills
 import TenonLocalCluster
 import TenonTerminal
 import TenonText
@@ -35,7 +34,11 @@ struct Bench: AsyncParsableCommand {
 
             At the end, the command reads every written value back. After transfers, it checks \
             that the sum of the accounts is unchanged. The exit code is 1 if a value or the sum \
-            is wrong. Give each simultaneous benchmark its own --key-prefix.
+            is wrong.
+
+            The benchmark changes no other keys: it uses a new range behind --key-prefix, and \
+            deletes the range at the end. With --keep-keys, it takes the whole prefix, which must \
+            be empty the first time, and leaves its keys for later runs.
 
             The command needs a role that sees the status, such as monitor, and access to its \
             keys, such as the role all-data.
@@ -43,8 +46,7 @@ struct Bench: AsyncParsableCommand {
             The workloads queue, sessions, window and daily-set age: they keep --keys live keys, \
             and remove older ones by deletes, expiry, range deletions and replacement. They write \
             until --history is reached, not for --seconds. After --rest, they report the space and \
-            the memory of each node, and the cost of a read of ten keys. They first delete all \
-            keys that begin with --key-prefix and tenon-bench/WORKLOAD/.
+            the memory of each node, and the cost of a read of ten keys.
 
             EXAMPLES
               tenon bench --local 3 --workload put --clients 256 --value-size 100 \\
@@ -85,6 +87,9 @@ struct Bench: AsyncParsableCommand {
     var keyspace = "default"
     @Option(help: "The prefix of all keys, for example to measure one home of the keyspace.")
     var keyPrefix = ""
+    @OptionGroup var form: KeyForm
+    @Flag(help: "Spread the keys over all of --key-prefix, and keep them after the run.")
+    var keepKeys = false
     @Option(help: ArgumentHelp("Watch this number of keys during the measurement.", valueName: "n"))
     var watches = 0
     @Option(help: "The duration of the measurement.")
@@ -117,6 +122,9 @@ struct Bench: AsyncParsableCommand {
     @Flag(help: "Print JSON.")
     var json = false
 
+    /// The longest prefix, in bytes. It leaves space for the room and for the keys of any workload.
+    private static let prefixBytesMax = Limits.keyBytesMax - 128
+
     func validate() throws {
         try require(
             (1...10_000).contains(clients) && keys > 0,
@@ -147,8 +155,8 @@ struct Bench: AsyncParsableCommand {
             local == nil || keyspace == "default",
             "A temporary cluster (--local) has only the keyspace default.")
         try require(
-            keyPrefix.utf8.count + 16 <= Limits.keyBytesMax,
-            "--key-prefix may have at most \(Limits.keyBytesMax - 16) bytes.")
+            form.key(keyPrefix, "--key-prefix").tenonBytes.count <= Self.prefixBytesMax,
+            "--key-prefix may have at most \(Self.prefixBytesMax) bytes.")
         if workload.aging != nil { try validateAging() }
     }
 
@@ -226,38 +234,22 @@ struct Bench: AsyncParsableCommand {
     }
 
     private func measure(_ client: TenonClient) async throws {
-        let plan = BenchPlan(
-            workload: workload, keyspace: keyspace, clients: clients, clientThreads: clientThreads,
-            connections: connections ?? clientThreads, executor: executor,
-            keys: BenchKeys(
-                count: UInt64(keys), valueSize: valueSize, prefix: Bytes(keyPrefix)),
-            seconds: seconds, rate: rate, isSkewed: skewed)
-        try await BenchThreads.with(client, for: plan) { try await measure(plan, $0) }
-    }
-
-    private func measure(_ plan: BenchPlan, _ threads: BenchThreads) async throws {
-        if let kind = workload.aging { return try await measure(kind, plan, threads) }
-        var pauseProbe: PauseProbe?
-        try await reportingClusterErrors { pauseProbe = try probe.map(PauseProbe.init) }
-        defer { pauseProbe?.stop() }
-        let report = try await BenchWatches(count: watches, plan: plan).during(like: threads.first)
-        {
-            try await BenchRun(threads: threads, plan: plan, probe: pauseProbe).run()
+        let prefix = try form.key(keyPrefix, "--key-prefix").tenonBytes
+        let space = client.keyspace(keyspace)
+        let job = BenchJob(
+            plan: BenchPlan(
+                workload: workload, keyspace: keyspace, clients: clients,
+                clientThreads: clientThreads, connections: connections ?? clientThreads,
+                executor: executor, keys: BenchKeys(count: UInt64(keys), valueSize: valueSize),
+                seconds: seconds, rate: rate, isSkewed: skewed),
+            watches: watches, probe: probe, history: history, rest: rest?.duration ?? .seconds(90),
+            printsJSON: json)
+        if keepKeys || local != nil {
+            try await job.run(client, in: .lasting(prefix, in: space))
+        } else {
+            try await BenchRoom.withTemporary(under: prefix, in: space) {
+                try await job.run(client, in: $0)
+            }
         }
-        print(json ? report.json.text : report.text)
-        guard let violation = report.violation else { return }
-        throw Exit.negative.reporting("\(violation): keep the data folders")
-    }
-
-    private func measure(_ kind: AgingLoad.Kind, _ plan: BenchPlan, _ threads: BenchThreads)
-        async throws
-    {
-        let bench = AgingBench(
-            kind: kind, plan: plan, keyPrefix: keyPrefix, history: history,
-            rest: rest?.duration ?? .seconds(90))
-        let report = try await bench.run(threads)
-        print(json ? report.json.text : report.text)
-        guard let violation = report.violation else { return }
-        throw Exit.negative.reporting("\(violation): keep the data folders")
     }
 }

@@ -20,9 +20,23 @@ struct BenchData: Sendable {
     private var putsOfBatch: Int { min(BenchData.putsOfBatchMax, valuesOfBatchMax) }
     private var keysOfRead: Int { min(BenchData.keysOfReadMax, valuesOfBatchMax) }
 
-    /// Stores all keys if any key of a sample is missing or has a value of another size.
-    func fillIn() async throws {
-        guard try await needsValues() else { return }
+    /// Keeps the stock of the room true for a run that writes values of its size.
+    ///
+    /// - Parameter fills: whether the run reads, so that all keys must exist. A sample cannot show
+    ///   this, because a short run of puts leaves a few gaps. It shows keys that have expired.
+    func prepare(_ room: BenchRoom, fills: Bool) async throws {
+        var stock = try await room.stock()
+        if let size = stock?.valueSize, size != keys.valueSize {
+            stock = nil
+            try await room.setStock(nil)
+        }
+        guard fills else { return }
+        if let stock, stock.count >= keys.count, try await !needsValues() { return }
+        try await fillIn()
+        try await room.setStock(BenchRoom.Stock(count: keys.count, valueSize: keys.valueSize))
+    }
+
+    private func fillIn() async throws {
         try await withThrowingTaskGroup(of: Int.self) { group in
             var filled = 0
             var running = 0

@@ -12,6 +12,7 @@ import TenonOperations
 struct BenchRun {
     let threads: BenchThreads
     let plan: BenchPlan
+    let room: BenchRoom
     /// Watches the machine for pauses; nil without `--probe`.
     let probe: PauseProbe?
 
@@ -23,12 +24,7 @@ struct BenchRun {
         let client = threads.first
         let keyspace = client.keyspace(plan.keyspace)
         let data = BenchData(keyspace: keyspace, keys: plan.keys)
-        if plan.workload == .put {
-            // Without this read, a misspelt keyspace would give a whole run of errors.
-            _ = try await keyspace.read(plan.keys.key(0), staleness: .any)
-        } else if plan.workload != .transfer {
-            try await data.fillIn()
-        }
+        if plan.workload != .transfer { try await data.prepare(room, fills: plan.workload != .put) }
         let opening = plan.workload == .transfer ? try await data.settledBalance() : nil
         let before = try await StatusReport(asking: client)
         let cpuBefore = BenchRun.cpuSeconds

@@ -13,7 +13,7 @@ struct BenchPlan: Sendable {
     /// The number of client objects that the clients share. Each has a connection to each node.
     var connections = 1
     let executor: BenchExecutor
-    let keys: BenchKeys
+    var keys: BenchKeys
     let seconds: Double
     /// The operations per second of all clients together. If nil, each client sends its next
     /// request as soon as it has an answer.

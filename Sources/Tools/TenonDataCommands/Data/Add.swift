@@ -54,7 +54,7 @@ struct Add: AsyncParsableCommand {
             )
         }
         var addition = Addition(
-            key: try form.bytes(of: key, "key"), amount: number, lowest: min ?? .min,
+            key: try form.key(key, "key"), amount: number, lowest: min ?? .min,
             highest: max ?? .max)
         guard addition.lowest <= addition.highest else {
             throw ValidationError("--min must not exceed --max.")

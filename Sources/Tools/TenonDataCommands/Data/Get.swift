@@ -26,10 +26,8 @@ struct Get: AsyncParsableCommand {
     @OptionGroup var options: KeyspaceOptions
     @OptionGroup var form: ByteForm
     @OptionGroup var age: StaleOptions
-    @Option(
-        help: ArgumentHelp("Read the value that was current at this version.", valueName: "version")
-    )
-    var at: UInt64?
+    @Option(help: .moment("Read the value that was current"))
+    var at: MomentOption?
     @Flag(
         name: [.customLong("ttl"), .long],
         help: "Also print the remaining TTL: to standard error, or as \"expiresInMs\".")
@@ -47,7 +45,7 @@ struct Get: AsyncParsableCommand {
     private func read(_ key: Bytes, in keyspace: Keyspace) async throws -> (JSON, StoredValue?) {
         guard lifetime else {
             let read = try await keyspace.read(
-                key, at: at.map { Version($0) }, staleness: age.staleness)
+                key, at: at?.version, staleness: age.staleness)
             if !json { StaleOptions.note(read.age, at: read.at) }
             return (AnswerJSON.got(read), read.value)
         }
@@ -62,7 +60,7 @@ struct Get: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let key = try form.bytes(of: key, "key")
+        let key = try form.key(key, "key")
         try await options.withKeyspace(locality: age.place.text) { keyspace in
             var isFound = false
             try await printing(json: json) {
@@ -105,18 +103,20 @@ struct Delete: AsyncParsableCommand {
 
     func validate() throws {
         try require((key == nil) != (prefix == nil), "Give either a key or --prefix.")
-        try require(prefix != "", "--prefix is empty, and would delete all keys: give a prefix.")
+        try require(
+            prefix.map { try form.key($0, "prefix") }?.isEmpty != true,
+            "--prefix is empty, and would delete all keys: give a prefix.")
         guard try prefix == nil || condition.condition(form) == .none else {
             throw ValidationError("A condition needs a key: omit it, or omit --prefix.")
         }
     }
 
     func run() async throws {
-        if let key { try await delete(try form.bytes(of: key, "key")) }
-        if let prefix { try await delete(prefix: try form.bytes(of: prefix, "prefix")) }
+        if let key { try await delete(try form.key(key, "key")) }
+        if let prefix { try await delete(prefix: try form.prefix(prefix)) }
     }
 
-    private func delete(prefix: Bytes) async throws {
+    private func delete(prefix: some BytesConvertible) async throws {
         try await options.withKeyspace { keyspace in
             try await printing(json: json) {
                 let deleted = try await keyspace.deleteRange(prefix: prefix)

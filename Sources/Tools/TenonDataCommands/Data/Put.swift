@@ -36,7 +36,7 @@ struct Put: AsyncParsableCommand {
     var value: String
 
     func run() async throws {
-        let key = try form.bytes(of: key, "key")
+        let key = try form.key(key, "key")
         let condition = try condition.condition(form)
         try await options.withKeyspace { keyspace in
             let value = try value == "-" ? standardInput() : form.bytes(of: value, "value")

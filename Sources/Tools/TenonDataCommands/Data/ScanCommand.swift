@@ -11,8 +11,8 @@ struct ScanCommand: AsyncParsableCommand {
         commandName: "scan",
         abstract: "Print a range of keys with their values.",
         discussion: """
-            Each line has a key, a tab and the value. Tabs, line feeds and backslashes are \
-            printed as \\t, \\n and \\\\.
+            Without --limit, the command prints the whole range. Each line has a key, a tab and the value. \
+            Tabs, line feeds and backslashes are printed as \\t, \\n and \\\\.
 
             EXAMPLES
               tenon scan --prefix user/
@@ -31,36 +31,29 @@ struct ScanCommand: AsyncParsableCommand {
     var from: String?
     @Option(help: "The end of the range; this key is not included.")
     var to: String?
-    @Option(help: "The largest number of keys (default: 1000, or all with --count).")
+    @Option(help: "The largest number of keys.")
     var limit: Int?
     @Flag(help: "Print only the number of keys.")
     var count = false
     @Flag(help: "Print the keys without their values.")
     var keysOnly = false
-    @Flag(help: "Read and print keys of several parts as JSON arrays.")
-    var tuples = false
     @Flag(help: "Print the keys in descending order.")
     var reverse = false
-    @Option(
-        help: ArgumentHelp(
-            "Read the values that were current at this version.", valueName: "version"))
-    var at: UInt64?
+    @Option(help: .moment("Read the values that were current"))
+    var at: MomentOption?
     @Option(
         help: ArgumentHelp(
             "Continue after an earlier page: the `page` of its JSON.", valueName: "token"))
     var page: String?
-    @Flag(help: "Print one page as JSON.")
+    @Flag(help: "Print JSON: the whole range, or one page with --limit or --page.")
     var json = false
 
-    private var keysMax: Int { limit ?? (count ? .max : 1_000) }
+    private var keysMax: Int { limit ?? .max }
 
     func validate() throws {
         try require(
             prefix == nil || (from == nil && to == nil), "Use either --prefix, or --from and --to.")
         try require(keysMax > 0, "--limit must be at least 1.")
-        try require(
-            !tuples || !form.isBase64 && (!json || count),
-            "Use --tuples without --base64 and --json.")
         try require(page == nil || json, "--page needs --json.")
         try require(
             !count || page == nil && !keysOnly, "Use --count without --page and --keys-only.")
@@ -71,9 +64,11 @@ struct ScanCommand: AsyncParsableCommand {
         try await options.withKeyspace(locality: age.place.text) { keyspace in
             if count {
                 try await printing(json: json) {
-                    let number = try await visit(keyspace, range) { _ in }
+                    let number = try await visit(keyspace, range) { _, _ in }
                     return (["ok": true, "count": .integer(number)], "\(number)")
                 }
+            } else if json, limit == nil, page == nil {
+                try await printAsOnePage(keyspace, range)
             } else if json {
                 try await printPage(keyspace, range)
             } else {
@@ -83,39 +78,49 @@ struct ScanCommand: AsyncParsableCommand {
     }
 
     private func range() throws -> ScanRange {
-        if let prefix {
-            return ScanRange(prefix: try key(prefix, "prefix"), isReversed: reverse)
-        }
+        if let prefix { return ScanRange(prefix: try form.prefix(prefix), isReversed: reverse) }
         return ScanRange(
-            from: try from.map { try key($0, "--from").tenonBytes } ?? Bytes(),
-            to: try to.map { try key($0, "--to").tenonBytes }, isReversed: reverse)
-    }
-
-    private func key(_ text: String, _ what: String) throws -> any BytesConvertible {
-        guard tuples else { return try form.bytes(of: text, what) }
-        guard let key = (try? JSONParser.parse(Array(text.utf8)[...])).flatMap(TupleKey.init) else {
-            throw ValidationError("The \(what) is no tuple: write it like '[\"entry\", 17]'.")
-        }
-        return key
-    }
-
-    /// Returns the printed form of a key or a value. The values of indexes are tuples, too.
-    private func text(of bytes: Bytes, _ what: String) throws -> String {
-        guard tuples, !bytes.isEmpty, bytes[0] < 0x20 || bytes.text == nil,
-            let key = try? TupleKey(bytes: bytes)
-        else { return try form.text(of: bytes, what) }
-        return key.description
+            from: try from.map { try form.key($0, "--from") } ?? Bytes(),
+            to: try to.map { try form.key($0, "--to") }, isReversed: reverse)
     }
 
     private func printPage(_ keyspace: Keyspace, _ range: ScanRange) async throws {
         try await printing(json: true) {
             let token = try page.map { try AnswerJSON.token($0) }
             let page = try await keyspace.scanPage(
-                range, limit: min(keysMax, Limits.scanItemsMax), at: at.map { Version($0) },
+                range, limit: min(limit ?? Keyspace.pageLimit, Limits.scanItemsMax),
+                at: at?.version,
                 staleness: age.staleness, page: token)
             let answer = AnswerJSON.page(page)
             return (keysOnly ? Self.withoutValues(answer) : answer, nil)
         }
+    }
+
+    /// Prints all items in the form of a last page, without holding them in memory.
+    private func printAsOnePage(_ keyspace: Keyspace, _ range: ScanRange) async throws {
+        let output = OutputStream()
+        var text = Array(#"{"ok":true,"items":["#.utf8)
+        var hasBegun = false
+        var last: [JSON.Member] = []
+        do {
+            _ = try await visit(keyspace, range) { _, page in
+                let answer = AnswerJSON.page(page)
+                if case .object(let members) = answer { last = members }
+                guard case .array(let items)? = answer["items"] else { return }
+                for item in items {
+                    if exchange(&hasBegun, with: true) { text += ",".utf8 }
+                    (keysOnly ? Self.withoutValues(item) : item).write(to: &text)
+                }
+                if hasBegun { try await output.write(exchange(&text, with: [])) }
+            }
+        } catch let error as TenonError where !hasBegun {
+            print(AnswerJSON.failure(error).text)
+            throw error
+        }
+        let rest = last.filter { $0.name != "ok" && $0.name != "items" }
+        text += (rest.isEmpty ? "]" : "],").utf8
+        try await output.write(text + JSON.object(rest).bytes.dropFirst() + "\n".utf8)
+        try await output.flush()
     }
 
     private static func withoutValues(_ answer: JSON) -> JSON {
@@ -130,12 +135,12 @@ struct ScanCommand: AsyncParsableCommand {
 
     private func printLines(_ keyspace: Keyspace, _ range: ScanRange) async throws {
         let output = OutputStream()
-        _ = try await visit(keyspace, range) { items in
+        _ = try await visit(keyspace, range) { items, _ in
             var lines: [UInt8] = []
             for item in items {
-                let key = try text(of: item.key, "key \(item.key)")
+                let key = try form.text(of: item.key, "key \(item.key)")
                 let value =
-                    try keysOnly ? nil : text(of: item.value.bytes, "value of \(item.key)")
+                    try keysOnly ? nil : form.text(of: item.value.bytes, "value of \(item.key)")
                 TabSeparated.write(key: Bytes(key), value: value.map { Bytes($0) }, to: &lines)
             }
             try await output.write(lines)
@@ -143,13 +148,14 @@ struct ScanCommand: AsyncParsableCommand {
         }
     }
 
-    /// Passes the items of each page to `body`, and returns their number.
+    /// Passes each page and its items within the limit to `body`. Returns the number of items.
     private func visit(
-        _ keyspace: Keyspace, _ range: ScanRange, _ body: (ArraySlice<Item>) async throws -> Void
+        _ keyspace: Keyspace, _ range: ScanRange,
+        _ body: (ArraySlice<Item>, ScanPage) async throws -> Void
     ) async throws -> Int {
         var visited = 0
         let pages = keyspace.scan(
-            range, pageLimit: min(keysMax, Keyspace.pageLimit), at: at.map { Version($0) },
+            range, pageLimit: min(keysMax, Keyspace.pageLimit), at: at?.version,
             staleness: age.staleness
         ).pages
         var oldest: (age: ReadAge, at: Point)?
@@ -158,33 +164,10 @@ struct ScanCommand: AsyncParsableCommand {
             visited += items.count
             let worst = ReadAge.oldest([page.age, oldest?.age ?? .newest])
             if oldest?.age != worst { oldest = (worst, page.at) }
-            try await body(items)
-            guard visited == keysMax else { continue }
-            if limit == nil {
-                await noteFurtherKeys(after: page, taken: items.count, keyspace, range)
-            }
-            break
+            try await body(items, page)
+            if visited == keysMax { break }
         }
-        if let oldest { StaleOptions.note(oldest.age, at: oldest.at) }
+        if let oldest, !json || count { StaleOptions.note(oldest.age, at: oldest.at) }
         return visited
-    }
-
-    /// Tells the user if the default limit has hidden keys. An error does not change the result.
-    private func noteFurtherKeys(
-        after page: ScanPage, taken: Int, _ keyspace: Keyspace, _ range: ScanRange
-    ) async {
-        var (hasKeys, token) = (page.items.count > taken, page.next)
-        while !hasKeys, token != nil {
-            guard
-                let next = try? await keyspace.scanPage(
-                    range, limit: 1, at: at.map { Version($0) }, staleness: age.staleness,
-                    page: token)
-            else { break }
-            (hasKeys, token) = (!next.items.isEmpty, next.next)
-        }
-        guard hasKeys || token != nil else { return }
-        Console.note(
-            "note: more keys \(hasKeys ? "follow" : "may follow") these \(keysMax): give a larger "
-                + "--limit, or use `tenon export`")
     }
 }

@@ -46,10 +46,10 @@ struct WatchCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let single = try key.map { try form.bytes(of: $0, "key") }
+        let single = try key.map { try form.key($0, "key") }
         let range =
             try single.map { ScanRange(from: $0, to: $0.successor) }
-            ?? ScanRange(prefix: form.bytes(of: prefix ?? "", "prefix"))
+            ?? prefix.map { try form.prefix($0).prefixRange } ?? ScanRange()
         try await options.withKeyspace { keyspace in
             let watch = try await keyspace.watch(range, after: try position(), inOrder: inOrder)
             Console.note("watching")
@@ -102,22 +102,22 @@ struct HistoryCommand: AsyncParsableCommand {
     @OptionGroup var options: KeyspaceOptions
     @OptionGroup var form: ByteForm
     @Option(help: "Print only this number of the newest values.")
-    var limit = 1_000
+    var limit: Int?
     @Flag(help: "Print JSON.")
     var json = false
     @Argument(help: "The key.")
     var key: String
 
     func validate() throws {
-        try require(limit > 0, "--limit must be at least 1.")
+        try require(limit ?? 1 > 0, "--limit must be at least 1.")
     }
 
     func run() async throws {
-        let key = try form.bytes(of: key, "key")
+        let key = try form.key(key, "key")
         try await options.withKeyspace { keyspace in
             var values: [PastValue] = []
             try await printing(json: json) {
-                values = try await keyspace.history(of: key, limit: limit)
+                values = try await keyspace.history(of: key, limit: limit ?? .max)
                 let lines = try json ? [] : values.map(line)
                 return (
                     AnswerJSON.history(values), lines.isEmpty ? nil : lines.joined(separator: "\n")

@@ -13,9 +13,9 @@ struct Export: AsyncParsableCommand {
             in the order of their keys. An export may take up to the nodes' --scan-retention, \
             whose default grows with the cluster.
 
-            Each format holds all bytes, and the end of each TTL as expiresAt. CSV is for \
-            spreadsheets: an apostrophe precedes each cell that could run as a formula. \
-            `tenon import` removes it.
+            Each format holds all bytes, and the end of each TTL as expiresAt. A cell that a \
+            spreadsheet could run as a formula gets an apostrophe in CSV, and is in base64 in TSV. \
+            `tenon import` reverses both; for TSV, give it --dialect export.
 
             EXAMPLES
               tenon export > accounts.ndjson
@@ -26,23 +26,22 @@ struct Export: AsyncParsableCommand {
     @OptionGroup var options: KeyspaceOptions
     @Option(help: "The format. ndjson is JSON Lines, and json is an array.")
     var format = TransferFormat.ndjson
-    @Flag(name: [.customLong("no-ttl"), .long], help: "Omit the TTLs.")
+    @Flag(name: [.customLong("no-ttl"), .long], help: "Omit the TTLs, which need the verb export.")
     var noLifetimes = false
     @Option(help: "Export only keys with this prefix.")
     var prefix: String?
-    @Option(
-        help: ArgumentHelp(
-            "Export the values that were current at this version.", valueName: "version"))
-    var at: UInt64?
+    @OptionGroup var form: KeyForm
+    @Option(help: .moment("Export the values that were current"))
+    var at: MomentOption?
     @OptionGroup var pseudonyms: PseudonymOptions
 
     func run() async throws {
+        let range = try prefix.map { try form.key($0, "prefix").prefixRange } ?? ScanRange()
         try await options.withKeyspace(defaultTimeout: .seconds(30)) { keyspace in
             let watch = Stopwatch()
-            let range = prefix.map { ScanRange(prefix: Bytes($0)) } ?? ScanRange()
             let version: Version
             if let at {
-                version = Version(at)
+                version = at.version
             } else {
                 version = try await keyspace.holdNewestVersion(of: range)
             }

@@ -1,7 +1,6 @@
 import TenonClient
 import TenonCore
 import TenonDispatch
-import TenonTerminal
 
 /// The lifetimes of the values of an export, at the export's version.
 struct ExportLifetimes {
@@ -20,14 +19,14 @@ struct ExportLifetimes {
     mutating func expiry(of item: Item) async throws(TenonError) -> WallTime? {
         if window?.keys.contains(item.key) != true {
             let rest = KeyInterval(lower: item.key, upper: end)
-            window = ExpiryWindow(of: rest)
             do throws(TenonError) {
                 window = try await keyspace.expiries(of: rest, at: version)
             } catch  where error.kind == .denied || error.kind == .invalid {
-                // The verb `scan` suffices for an export, and so does a logic version below 3.
-                Console.note(
-                    "warning: the export lacks lifetimes: \(error.message); "
-                        + "confirm with --no-lifetimes")
+                // The values need only the verb `scan`, and no logic version.
+                throw TenonError(
+                    error.kind, error.outcome,
+                    "the export cannot read the TTLs: \(error.message); --no-ttl exports the "
+                        + "values without them")
             }
         }
         return window?[item.key, item.value.version]

@@ -7,6 +7,7 @@ extension TransferFormat: ExpressibleByArgument {
 }
 
 extension ReadOptions.Dialect: ExpressibleByArgument {}
+extension ReadOptions.Acceptance: ExpressibleByArgument {}
 
 /// The options that describe the file of an import.
 struct FileOptions: ParsableArguments {
@@ -14,9 +15,9 @@ struct FileOptions: ParsableArguments {
     var format: TransferFormat?
     @Option(
         help: ArgumentHelp(
-            "The column with the keys: its name, or its number. In JSON, also a path: a.b.",
-            valueName: "column"))
-    var key: String?
+            "The column with the keys: its name, or its number. In JSON, also a path: a.b. "
+                + "Several columns are joined by slashes.", valueName: "column"))
+    var key: [String] = []
     @Option(
         help: ArgumentHelp(
             "The column with the values. With --key alone, each row becomes a JSON object.",
@@ -29,7 +30,8 @@ struct FileOptions: ParsableArguments {
     @Option(
         help: """
             export: backslashes escape, as in a TSV export. quoted: quotes enclose cells. \
-            plain: both are text.
+            plain: both are text. postgres: COPY. mysql: INTO OUTFILE. mysql-csv: the same with \
+            commas and quotes. mysql-batch: mysql --batch.
             """)
     var dialect: ReadOptions.Dialect?
     @Flag(inversion: .prefixedNo, help: "State whether the table has a header.")
@@ -44,6 +46,10 @@ struct FileOptions: ParsableArguments {
     var appendLine = false
     @Option(help: ArgumentHelp("The JSON array with the records, at any depth.", valueName: "name"))
     var records: String?
+    @Flag(help: "Read each member of a JSON object as a record, with its name as the key.")
+    var members = false
+    @Option(help: ArgumentHelp("Accept doubtful data that an error has named.", valueName: "doubt"))
+    var accept: [ReadOptions.Acceptance] = []
     @Option(help: ArgumentHelp("Ignore the first lines, such as a title.", valueName: "n"))
     var skipLines = 0
     @Flag(
@@ -60,7 +66,11 @@ struct FileOptions: ParsableArguments {
             throw ValidationError("--delimiter must be `tab`, or one ASCII character but a quote.")
         }
         try require(skipLines >= 0, "--skip-lines must be at least 0.")
-        let hasColumns = key != nil || value != nil || records != nil || reading("").describesTable
+        let hasColumns =
+            !key.isEmpty || value != nil || records != nil || reading("").describesTable
+        try require(
+            !members || !hasColumns && dialect == nil,
+            "Use --members without --key, --value, --records and the options for tables.")
         try require(
             dialect != .export || format ?? .tsv == .tsv && !hasColumns,
             "Use --dialect export only for TSV, and without options for tables, such as "
@@ -72,7 +82,12 @@ struct FileOptions: ParsableArguments {
         var options = ReadOptions()
         (options.path, options.format, options.encoding) = (path, format, encoding)
         (options.dialect, options.delimiter) = (dialect, delimiterBytes?.first)
-        (options.key, options.value, options.hasHeader) = (key, value, header)
+        options.key = key.first
+        options.furtherKeys = Array(key.dropFirst())
+        options.value = value
+        options.hasHeader = header
+        options.readsMembers = members
+        options.accepted = Set(accept)
         (options.trims, options.skippedLines) = (trim, skipLines)
         (options.isRagged, options.skipsNotes) = (ragged, skipNotes)
         (options.appendsLine, options.records) = (appendLine, records)

@@ -1,29 +1,51 @@
+import TenonCore
 import TenonTerminal
 import TenonText
 import TenonTransfer
 
-/// The records of a file that an import writes. Warnings go to standard error.
+/// The records of a file that an import writes. Messages go to standard error.
 struct ImportSource {
+    /// The purpose for which the file is read.
+    enum Pass {
+        /// Nothing is written. All doubts are listed, and the error follows at the end.
+        case check
+        /// The records of a checked file are written. The check has printed all messages.
+        case afterCheck
+        /// The records are written as they arrive, so the first doubt is an error.
+        case stream
+    }
+
+    /// The most repeated keys that a check lists.
+    private static let listedRepeatsMax = 20
+
     private let input: InputLines
+    private let pass: Pass
     private let skipsBad: Bool
-    /// Whether overdue records are written, because the keyspace is under a legal hold.
-    var keepsOverdue = false
+    private let skipsExpired: Bool
+    /// The time by which a record counts as expired; nil under a legal hold, which keeps them all.
+    private let now: WallTime?
     private var reader: RecordReader
     private var findings: ArraySlice<Finding> = []
     private var isAtEnd = false
     private var hasMetExpired = false
-    /// Nil after a temporary file has failed.
-    private var keys: RepeatedKeys? = RepeatedKeys()
+    /// Nil if no key needs a search.
+    private var keys: SeenKeys?
+    private var repeats = 0
+    private var doubts = 0
     private var rejected = 0
     /// The number of records so far, including the skipped ones.
     private(set) var read = 0
     /// The number of rows that are invalid, have expired, or are notes.
     private(set) var skipped = 0
 
-    init(_ options: ReadOptions, skipsBad: Bool) throws(InputError) {
+    init(_ options: ReadOptions, pass: Pass, skipsBad: Bool, now: WallTime?) throws(InputError) {
         input = try InputLines(path: options.path)
         reader = RecordReader(options)
+        skipsExpired = options.accepted.contains(.expired)
+        keys = pass == .afterCheck || options.accepted.contains(.repeatedKeys) ? nil : SeenKeys()
+        self.pass = pass
         self.skipsBad = skipsBad
+        self.now = now
     }
 
     /// Returns the next record; nil at the end of the file.
@@ -41,8 +63,12 @@ struct ImportSource {
             isAtEnd = piece.isEmpty
             findings = try reader.read(piece)[...]
         }
-        if read == 0 { Console.note("warning: the file has no records") }
-        reportRepeats()
+        guard doubts == 0 else {
+            throw InputError(
+                "the file is doubtful, so nothing is written: see the lines above"
+                    + (repeats == 0 ? "" : "; \(repeats) of \(read) records repeat a key"))
+        }
+        if read == 0 { note("note: the file has no records") }
         return nil
     }
 
@@ -52,57 +78,88 @@ struct ImportSource {
         throw InputError("no record is valid: see the reason of the first line above")
     }
 
-    private mutating func reportRepeats() {
-        Console.progressEnded()
-        guard let repeats = try? keys?.finish() else {
-            return Console.note(
-                "warning: repeated keys were not counted: set TMPDIR to a folder with free space")
-        }
-        guard repeats.count > 0 else { return }
-        warn(
-            line: repeats.line,
-            "the key of line \(repeats.earlierLine) occurs again; records that replace an earlier "
-                + "one: \(repeats.count) of \(read)")
-    }
-
-    /// Skips an invalid record if the user allows it, and otherwise throws an error.
-    mutating func reject(line: Int, _ problem: String) throws(InputError) {
-        guard skipsBad else {
-            // If an option can read the line, skipping it would drop a good record.
-            let advice = problem.contains("--") ? "" : "; correct it, or --skip-bad omits its data"
-            throw InputError("line \(line): \(problem)\(advice)")
-        }
-        Console.note("line \(line) skipped: \(problem)")
-        skipped += 1
-        rejected += 1
-    }
-
     private mutating func take(_ finding: Finding) throws(InputError) -> ImportBatch.Record? {
         switch finding {
-        case .warning(let text, let line): warn(line: line, text)
+        case .note(let text, let line): note("note: line \(line): \(text)")
+        case .doubt(let text, let line): try doubt(line: line, text)
         case .skipped(let reason, let line):
-            (read, skipped) = (read + 1, skipped + 1)
-            Console.note("line \(line) skipped: \(reason)")
+            read += 1
+            skipped += 1
+            note("line \(line) skipped: \(reason)")
         case .invalid(let problem, let line):
             read += 1
             try reject(line: line, problem)
         case .record(let record, let line):
             read += 1
-            guard let end = record.expiresAt, end <= .now, !keepsOverdue else {
-                do { try keys?.add(record.key, line: line) } catch { keys = nil }
-                return ImportBatch.Record(
-                    key: record.key, value: record.value, line: line, expiresAt: record.expiresAt)
-            }
-            skipped += 1
-            if !exchange(&hasMetExpired, with: true) {
-                warn(line: line, "expired records are skipped; --no-lifetimes stores them")
-            }
+            guard try admits(record, line: line) else { return nil }
+            return ImportBatch.Record(
+                key: record.key, value: record.value, line: line, expiresAt: record.expiresAt)
         }
         return nil
     }
 
-    private func warn(line: Int, _ text: String) {
+    private mutating func admits(_ record: TransferRecord, line: Int) throws(InputError) -> Bool {
+        guard record.key.count <= Limits.keyBytesMax, record.value.count <= Limits.valueBytesMax
+        else {
+            try reject(
+                line: line,
+                "the key has over \(Limits.keyBytesMax) bytes, "
+                    + "or the value over \(Limits.valueBytesMax)")
+            return false
+        }
+        guard let end = record.expiresAt, let now, end <= now else {
+            try searchEarlier(record.key, line: line)
+            return true
+        }
+        skipped += 1
+        guard !skipsExpired, !exchange(&hasMetExpired, with: true) else { return false }
+        try doubt(
+            line: line,
+            "the record has expired; --accept expired skips such records, and --no-ttl stores all "
+                + "records without a TTL")
+        return false
+    }
+
+    private mutating func searchEarlier(_ key: Bytes, line: Int) throws(InputError) {
+        let earlier: Int?
+        do {
+            earlier = try keys?.add(key, line: line)
+        } catch {
+            throw InputError(
+                "line \(line): the search for repeated keys has failed (\(error)): set TMPDIR to a "
+                    + "folder with free space")
+        }
+        guard let earlier else { return }
+        repeats += 1
+        guard repeats <= Self.listedRepeatsMax else { return }
+        try doubt(
+            line: line,
+            "the key \(key) is also in line \(earlier); keep both with a further --key, or with "
+                + "--append-line in a table, or keep the later one with --accept repeated-keys "
+                + "--replace")
+    }
+
+    /// Skips an invalid record if the user allows it, and otherwise throws an error.
+    private mutating func reject(line: Int, _ problem: String) throws(InputError) {
+        guard skipsBad else {
+            // If an option can read the line, skipping it would drop a good record.
+            let advice = problem.contains("--") ? "" : "; correct it, or --skip-bad omits its data"
+            throw InputError("line \(line): \(problem)\(advice)")
+        }
+        note("line \(line) skipped: \(problem)")
+        skipped += 1
+        rejected += 1
+    }
+
+    private mutating func doubt(line: Int, _ text: String) throws(InputError) {
+        guard pass == .check else { throw InputError("line \(line): \(text)") }
+        doubts += 1
+        note("error: line \(line): \(text)")
+    }
+
+    private func note(_ text: String) {
+        guard pass != .afterCheck else { return }
         Console.progressEnded()
-        Console.note("warning: line \(line): \(text)")
+        Console.note(text)
     }
 }

@@ -1,13 +1,13 @@
 internal import TenonCore
 internal import TenonText
 
-/// Reads JSON Lines and JSON arrays. Each object is a record.
+/// Reads JSON Lines and JSON arrays. Each object is a record, or on request each member.
 struct JSONRecordParser: RecordParser {
     private static let ownNames = ["key", "value", "key64", "value64", "expiresAt"]
 
     private let options: ReadOptions
     private var splitter: any PassageSplitter
-    private var keys = KeyReview()
+    private let keys: KeyReview
 
     /// Returns nil if the file is not JSON.
     init?(sample: [UInt8], _ options: ReadOptions) throws(InputError) {
@@ -18,7 +18,7 @@ struct JSONRecordParser: RecordParser {
         let isArray = ["[", "[{", "[]"].contains(opening)
         let looksLikeJSON = isArray || ["{", "{\""].contains(opening)
         let isForTables = options.describesTable || options.dialect != nil
-        let format = options.records == nil ? options.likelyFormat : .json
+        let format = options.describesJSON ? .json : options.likelyFormat
         guard format == .json || format == .ndjson || format == nil && looksLikeJSON && !isForTables
         else { return nil }
         guard !isForTables else {
@@ -27,6 +27,11 @@ struct JSONRecordParser: RecordParser {
                     + "or name another --format")
         }
         self.options = options
+        keys = KeyReview(options)
+        guard !options.readsMembers else {
+            splitter = MemberSplitter(skipping: options.skippedLines)
+            return
+        }
         // Only whole lines let the import continue after an object that is cut off.
         let spansLines =
             isArray || opening == "{" || format == .json && first?.last != UInt8(ascii: "}")
@@ -41,13 +46,15 @@ struct JSONRecordParser: RecordParser {
         for passage in try splitter.split(text, isLast: isLast) where !passage.text.isBlank {
             findings.add(line: passage.line) { findings in
                 let members = try members(in: passage.text)
-                let record = try record(of: .object(members))
-                if options.key != nil {
+                let record =
+                    try options.readsMembers
+                    ? record(ofOnly: members) : record(of: .object(members))
+                if options.key != nil || options.readsMembers {
                     keys.review(record.key, line: passage.line, &findings)
                 } else if options.value == nil, members.count > 2,
                     let other = members.first(where: { !Self.ownNames.contains($0.name) })
                 {
-                    findings.warnOfUnused(other.name, line: passage.line)
+                    findings.doubtUnused(other.name, line: passage.line)
                 }
                 return record
             }
@@ -66,8 +73,13 @@ struct JSONRecordParser: RecordParser {
         return members
     }
 
-    private func record(of object: JSON) throws(InputError) -> TransferRecord {
-        let keyName = options.key ?? "key"
+    private func record(ofOnly members: [JSON.Member]) throws(InputError) -> TransferRecord {
+        guard let member = members.first else { throw InputError("not a member of an object") }
+        let value = try bytes(member.name, in: .object(members), remedy: "--skip-bad omits it")
+        return TransferRecord(key: Bytes(member.name), value: value)
+    }
+
+    private func keyPart(_ keyName: String, in object: JSON) throws(InputError) -> Bytes {
         switch object.member(at: keyName) {
         case .object(let members)? where !members.isEmpty:
             throw InputError(
@@ -79,7 +91,15 @@ struct JSONRecordParser: RecordParser {
             throw InputError("the key \(keyName.cited) is empty")
         default: break
         }
-        let key = try bytes(keyName, in: object, remedy: "choose a member with --key")
+        let other = options.key == nil ? ", or use --members if each member is a record" : ""
+        return try bytes(keyName, in: object, remedy: "choose a member with --key\(other)")
+    }
+
+    private func record(of object: JSON) throws(InputError) -> TransferRecord {
+        var key = try keyPart(options.key ?? "key", in: object)
+        for name in options.furtherKeys {
+            key = Bytes(key.array + [.keySeparator] + (try keyPart(name, in: object)).array)
+        }
         if options.key != nil, options.value == nil {
             return TransferRecord(key: key, value: Bytes(object.bytes))
         }

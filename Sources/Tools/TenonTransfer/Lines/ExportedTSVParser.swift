@@ -1,11 +1,12 @@
 internal import TenonCore
 internal import TenonText
 
-/// Reads the TSV of `tenon export`. Unless the user has named the dialect, the parser warns where a
-/// spreadsheet would mean something else.
+/// Reads the TSV of `tenon export`. Unless the user has named the dialect, the parser doubts each
+/// record that another writer would mean differently.
 struct ExportedTSVParser: RecordParser {
     private let options: ReadOptions
     private var lines: LineSplitter
+    private var endsWithLineFeed = true
 
     init(_ options: ReadOptions) {
         self.options = options
@@ -15,10 +16,14 @@ struct ExportedTSVParser: RecordParser {
     mutating func read(_ text: [UInt8], isLast: Bool, into findings: inout Findings)
         throws(InputError)
     {
-        for passage in try lines.split(text, isLast: isLast) where !isEmptyRow(passage) {
+        if let last = text.last { endsWithLineFeed = last == .lineFeed }
+        let passages = try lines.split(text, isLast: isLast)
+        let isCut = isLast && !endsWithLineFeed && options.dialect == .export
+        for passage in passages where !isEmptyRow(passage) {
             findings.add(line: passage.line) { findings in
                 let record = try TabSeparated.record(
                     of: passage.text, keepsLifetime: options.keepsLifetimes)
+                if isCut, passage.line == passages.last?.line { throw InputError.cutLine }
                 if options.dialect == nil { review(record, in: passage, &findings) }
                 return record
             }
@@ -33,28 +38,34 @@ struct ExportedTSVParser: RecordParser {
     }
 
     private func review(_ record: TransferRecord, in passage: Passage, _ findings: inout Findings) {
-        func warn(_ doubt: Findings.Doubt, _ reading: String, _ other: String) {
-            findings.warn(
-                doubt, line: passage.line,
-                "\(reading), as in an export; confirm with --dialect export, or use \(other)")
+        func doubt(_ cause: Findings.Cause, _ sign: String, _ other: String) {
+            findings.doubt(
+                cause, line: passage.line,
+                "\(sign); if `tenon export` wrote the file, confirm with --dialect export, "
+                    + "or else \(other)")
         }
         let (text, cells) = (passage.text, [record.key.array, record.value.array])
+        let quoted = "use --dialect quoted"
         if text.contains(.backslash) {
-            warn(.backslash, #"\n, \t and \\ are read as escapes"#, "--dialect plain")
+            doubt(
+                .backslash, #"\n, \t and \\ can be escapes or text"#,
+                "\(DumpSyntax.advice), or use --dialect plain")
         }
         if text.last == .carriageReturn {
-            warn(.carriageReturn, "the value keeps its carriage return", "--dialect quoted")
+            doubt(.carriageReturn, "the value ends with a carriage return", quoted)
         }
         if cells.contains(where: { $0.first == .quote }) {
-            warn(.quotes, "the quotes are stored", "--dialect quoted")
+            doubt(.quotes, "a cell begins with a quote", quoted)
         }
         if cells.contains(where: { $0.first == .space || $0.last == .space }) {
-            warn(.spaces, "spaces around a cell are stored", "--trim")
+            doubt(.spaces, "a cell has spaces around it", "use --trim")
         }
-        if record.key.isEmpty { warn(.emptyKey, "the empty key is stored", "--dialect quoted") }
+        if record.key.isEmpty { doubt(.emptyKey, "the line has the empty key", quoted) }
         if text.starts(with: TextDecoder.mark) {
-            warn(.invisible, "the key keeps its byte order mark", "--dialect quoted")
+            doubt(.invisible, "the key begins with a byte order mark", quoted)
         }
-        if text.last == 0 { warn(.invisible, "zero bytes are stored", "--encoding utf-16be") }
+        if text.last == 0 {
+            doubt(.invisible, "the line has zero bytes", "use --encoding utf-16be")
+        }
     }
 }

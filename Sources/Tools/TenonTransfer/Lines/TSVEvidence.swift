@@ -5,7 +5,7 @@ internal import TenonText
 ///
 /// An export has no header, and stores quotes and carriage returns as they are. So some files are
 /// valid both as an export and as a spreadsheet's table. With `--format tsv` the export wins,
-/// because all older scripts have this option.
+/// and its parser doubts each record that a spreadsheet would mean differently.
 struct TSVEvidence {
     private let options: ReadOptions
     /// The lines; empty if the options rule an export out.
@@ -18,7 +18,7 @@ struct TSVEvidence {
     init(_ sample: [UInt8], _ options: ReadOptions) {
         self.options = options
         guard options.dialect ?? .export == .export, options.likelyFormat ?? .tsv == .tsv,
-            !options.describesTable,
+            !options.describesTable, !options.describesJSON,
             options.key == nil, options.value == nil
         else { return }
         var splitter = LineSplitter(skipping: options.skippedLines, endsAtCarriageReturn: false)
@@ -34,7 +34,7 @@ struct TSVEvidence {
         isPossibleExport && (options.format == .tsv || options.dialect == .export)
     }
 
-    /// Returns whether to read the file as an export, and warns if the other reading is possible.
+    /// Returns whether to read the file as an export, and adds a doubt if the other reading is possible.
     ///
     /// - Parameter isConverted: whether the file has another encoding than UTF-8.
     func choosesExport(isConverted: Bool, _ findings: inout Findings) throws(InputError) -> Bool {
@@ -43,9 +43,9 @@ struct TSVEvidence {
         if !isDeclaredExport {
             guard isPossibleExport || isWrittenLikeExport else { return false }
             if let sign = signOfSpreadsheet {
-                findings.warn(
+                findings.doubt(
                     .dialect, line: lines[0].line,
-                    "the file has \(sign), so it is read as a spreadsheet's table; confirm with "
+                    "the file has \(sign), like a spreadsheet's table; confirm with "
                         + "--dialect quoted, or store every byte with --dialect export")
                 return false
             }

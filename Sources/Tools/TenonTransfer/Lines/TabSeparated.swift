@@ -22,7 +22,7 @@ package enum TabSeparated {
 
     /// Appends the line of a record to `output`. Returns whether the line has a third cell.
     static func write(_ record: TransferRecord, to output: inout [UInt8]) -> Bool {
-        let isText = record.isText
+        let isText = record.isText && !hasFormula(record.key) && !hasFormula(record.value)
         let shown = isText ? record : record.inBase64
         write(key: shown.key, value: shown.value, to: &output)
         output.removeLast()
@@ -30,6 +30,28 @@ package enum TabSeparated {
         if !isText { output += [UInt8.tab] + base64Label }
         output.append(.lineFeed)
         return !isText || record.expiresAt != nil
+    }
+
+    /// Whether a spreadsheet could find a formula in the cell, also if it splits cells at commas or
+    /// semicolons. TSV has no quotes that would protect the cell. A signed number is no formula.
+    private static func hasFormula(_ cell: Bytes) -> Bool {
+        var isAtStart = true
+        var followsSign = false
+        for byte in cell.array where byte != .space && byte != .quote {
+            switch Unicode.Scalar(byte) {
+            case ",", ";", "\r":
+                isAtStart = true
+                followsSign = false
+                continue
+            case "0"..."9", ".", "]", "}": break
+            case _ where followsSign: return true
+            case "=" where isAtStart, "@" where isAtStart: return true
+            case "+", "-": followsSign = isAtStart
+            default: break
+            }
+            isAtStart = false
+        }
+        return false
     }
 
     private static func escape(_ bytes: Bytes, to output: inout [UInt8]) {

@@ -25,9 +25,10 @@ struct CellGuards {
             }
         }
         guard row.hadGuard, options.trims == nil else { return }
-        findings.warn(
+        findings.doubt(
             .guards, line: row.line,
-            #"tabs and ="…" around cells are removed; confirm with --trim, or use --no-trim"#)
+            #"tabs and ="…" around cells can be marks or data; --trim removes them, --no-trim keeps them"#
+        )
     }
 }
 

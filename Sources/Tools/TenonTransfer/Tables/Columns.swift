@@ -14,6 +14,7 @@ struct Columns {
     /// A name that several columns have.
     private(set) var repeated: String?
     private(set) var key = 0
+    private var furtherKeys: [Int] = []
     /// Nil if the whole row becomes the value.
     private(set) var value: Int?
     private var object = RowObject(names: [])
@@ -38,6 +39,9 @@ struct Columns {
             return
         }
         key = try find(options.key ?? "key", for: "--key", in: header)
+        for name in options.furtherKeys {
+            furtherKeys.append(try find(name, for: "--key", in: header))
+        }
         if options.value != nil || isPair && header.column(named: "value") != nil {
             value = try find(options.value ?? "value", for: "--value", in: header)
         } else {
@@ -105,7 +109,9 @@ struct Columns {
         let isPlausible = row.width > 1 && row.cells.count <= headerCells && !row.hasInnerQuotes
         // A cut row must not replace a stored value with an empty one, nor `1,200` with `1`.
         let hasValue = value.map { isShort ? $0 < row.cells.count : $0 >= names.count } ?? true
-        guard isPlausible, hasValue, options.isRagged == nil, !options.usesOwnColumns else {
+        guard isPlausible, hasValue, options.isRagged == nil, !options.usesOwnColumns,
+            options.dump == nil
+        else {
             let other =
                 row.width == 1 && headerCells > 0
                 ? "use --skip-notes if it is a note"
@@ -115,11 +121,12 @@ struct Columns {
                     + "\(row.cells[0].lossyText.cited) has \(row.cells.count): \(other); "
                     + "--key with --ragged reads it as it is")
         }
-        findings.warn(
+        // `RowJudge` decides whether the cells of such a row can be shifted.
+        findings.note(
             isShort ? .shortRow : .unnamedColumn, line: row.line,
             (isShort
                 ? "missing cells at the end are read as empty" : "column \(row.width) has no name")
-                + "; confirm with --ragged, or use --no-ragged")
+                + "; --no-ragged refuses such rows")
     }
 
     /// Returns the record in a row.
@@ -128,6 +135,7 @@ struct Columns {
         guard !row.hasStrayQuote, !row.hasInnerQuotes || !isExport else {
             throw InputError("text follows a closing quote (--dialect plain reads quotes as text)")
         }
+        if options.dump != nil { try checkDumped(row) }
         try checkWidth(of: row, &findings)
         var record = try isExport ? ExportedCSV.record(of: row) : plainRecord(of: row)
         if let expiry, !row[expiry].isBlank {
@@ -136,23 +144,36 @@ struct Columns {
         return record
     }
 
+    private func checkDumped(_ row: Row) throws(InputError) {
+        guard !row.lacksLineEnd else { throw .cutLine }
+        guard !row.hasStrayEscape else {
+            throw InputError("this database writes no such escape: check the --dialect")
+        }
+        guard let value, row.nulls.contains(value) else { return }
+        throw InputError(
+            "the value is NULL: store whole rows with --key alone, or omit the row with --skip-bad")
+    }
+
     private func plainRecord(of row: Row) throws(InputError) -> TransferRecord {
+        let parts = [key] + furtherKeys
+        if !options.appendsLine, let column = parts.first(where: { row[$0].isBlank }) {
+            throw InputError(
+                "the key in column \(column + 1) is empty: choose another --key, or use "
+                    + "--append-line")
+        }
         var cell = row[key]
+        for column in furtherKeys { cell += [.keySeparator] + row[column] }
         if options.appendsLine {
             let digits = String(row.line)
             cell += "/\(String(repeating: "0", count: max(0, 9 - digits.count)))\(digits)".utf8
-        }
-        guard !cell.isBlank else {
-            throw InputError(
-                "the key in column \(key + 1) is empty: choose another --key, or use --append-line")
         }
         return TransferRecord(
             key: Bytes(cell), value: Bytes(value.map { row[$0] } ?? object(of: row)))
     }
 
     private func object(of row: Row) -> [UInt8] {
-        guard row.width > names.count else { return object.bytes(of: row.cells) }
+        guard row.width > names.count else { return object.bytes(of: row) }
         let further = (names.count..<row.width).map { "\($0 + 1)" }
-        return RowObject(names: Self.numberingRepeats(names + further)).bytes(of: row.cells)
+        return RowObject(names: Self.numberingRepeats(names + further)).bytes(of: row)
     }
 }

@@ -25,8 +25,8 @@ struct NoteRows {
             ? [] : (0..<columnCount).filter { column in records.allSatisfy { $0.fills(column) } }
     }
 
-    /// Returns why the row is no record; nil if it can be one.
-    mutating func reasonToSkip(_ row: Row, _ signs: RowSigns) -> String? {
+    /// Returns the kind of a row that is no record, such as "a total"; nil if it can be one.
+    mutating func kindToSkip(_ row: Row, _ signs: RowSigns) -> String? {
         guard skipsNotes != false else { return nil }
         let isTotal = signs.hasTotalLabel
         let lacksCell = !filled.allSatisfy(row.fills) && !(isTotal && mayBeRecord(row))
@@ -34,9 +34,7 @@ struct NoteRows {
             lacksCell && (isTotal || isNote(row)) || hasShapeOfNote(row, signs)
             || skipsNotes == true && skipsOnRequest(row, signs)
         guard isInFooter else { return nil }
-        return
-            "\(row.label.lossyText.cited) is \(isTotal || signs.sum != nil ? "a total" : "a note")"
-            + (skipsNotes == nil ? "; --no-skip-notes reads it as a record" : "")
+        return isTotal || signs.sum != nil ? "a total" : "a note"
     }
 
     /// Whether `--skip-notes` skips the row.
@@ -101,7 +99,7 @@ extension Row {
     }
 
     /// The first cell that is not blank.
-    fileprivate var label: ArraySlice<UInt8> { cells.first { !$0.isBlank }?.trimmed ?? [] }
+    var label: ArraySlice<UInt8> { cells.first { !$0.isBlank }?.trimmed ?? [] }
 
     fileprivate func fills(_ column: Int) -> Bool { column < cells.count && !cells[column].isBlank }
 }

@@ -1,6 +1,6 @@
 /// Decides whether a row is a record, by its shape beside the other rows of the file.
 ///
-/// Several signs together skip or refuse a row. One clear sign causes a warning. A faint sign
+/// Several signs together skip or refuse a row. One clear sign causes a doubt. A faint sign
 /// counts only in the first and the last records, where balances and totals stand.
 ///
 ///     switch judge.verdict(on: row) { case .record(let signs): judge.accept(row, signs, &findings)
@@ -9,6 +9,8 @@ struct RowJudge {
         case record(RowSigns)
         case repeatedHeader
         case skipped(String)
+        /// The row looks like no record, but has a number that would be lost.
+        case doubted(String)
         case refused(String)
     }
 
@@ -35,6 +37,9 @@ struct RowJudge {
         notes = NoteRows(body: body, columns, options)
     }
 
+    /// The first of the records that are doubtful if the file ends behind them.
+    var undecidedLine: Int? { tail.first?.line }
+
     /// Judges the next row.
     mutating func verdict(on row: Row) -> Verdict {
         let signs = shape.compare(row)
@@ -47,29 +52,34 @@ struct RowJudge {
                     + "row as a record")
         default: break
         }
-        if let reason = notes.reasonToSkip(row, signs) {
+        if let kind = notes.kindToSkip(row, signs) {
             shape.endSection()
-            return .skipped(reason)
+            let label = row.label.lossyText.cited
+            guard options.skipsNotes == nil else { return .skipped("\(label) is \(kind)") }
+            return signs.hasOwnFigure
+                ? .doubted(
+                    "\(label) looks like \(kind), but its number is not the sum of the rows above; "
+                        + "use --skip-notes or --no-skip-notes")
+                : .skipped("\(label) is \(kind); --no-skip-notes reads it as a record")
         }
         // `Columns` refuses text behind the last column.
-        if case .cut? = signs.shift, row.width <= columns.names.count,
-            options.isRagged.map({ !$0 }) ?? signs.hasSurplus, let shift = shift(in: row, signs)
+        if options.isRagged != true, row.width <= max(columns.names.count, columns.headerCells),
+            let shift = shift(in: row, signs)
         {
             return .refused("\(shift); --ragged reads the row as it is")
         }
         return .record(signs)
     }
 
-    /// Warns of the signs in a row that has become a record.
+    /// Doubts the signs in a row that has become a record.
     mutating func accept(_ row: Row, _ signs: RowSigns, _ findings: inout Findings) {
         defer { isFirst = false }
         if row.spansLines, options.dialect == nil { reviewQuotes(in: row, &findings) }
-        if let shift = shift(in: row, signs) {
-            return findings.warnOfRow(.shift, line: row.line, "the row is stored, but \(shift)")
-        }
+        // The user has accepted the shift, but other rows must not be measured by it.
+        guard signs.shift == nil else { return }
         if options.skipsNotes != false, let reason = clearSign(in: row, signs) {
             let remedy = notes.skipsOnRequest(row, signs) ? "use --skip-notes" : "remove it"
-            warnOfNote(line: row.line, reason, remedy: remedy, &findings)
+            doubtNote(line: row.line, reason, remedy: remedy, &findings)
             guard signs.lacking == 0, signs.sum == nil, !signs.hasTotalLabel else {
                 return shape.endSection()
             }
@@ -80,25 +90,25 @@ struct RowJudge {
         if options.isRagged != true { reviewCount(of: row, signs, &findings) }
         shape.addToSums(signs)
         let reason = options.skipsNotes == false ? nil : faintSign(in: row, signs)
-        if let reason, isFirst { return warnOfNote(line: row.line, reason, &findings) }
+        if let reason, isFirst { return doubtNote(line: row.line, reason, &findings) }
         while tail.count > (reason == nil ? 0 : Self.tailMax - 1) {
             shape.learn(tail.removeFirst().signs)
         }
         if let reason { tail.append((row.line, reason, signs)) } else { shape.learn(signs) }
     }
 
-    /// Warns of the last records, at the end of the file.
+    /// Doubts the last records, at the end of the file.
     mutating func finish(_ findings: inout Findings) {
-        for row in exchange(&tail, with: []) { warnOfNote(line: row.line, row.reason, &findings) }
+        for row in exchange(&tail, with: []) { doubtNote(line: row.line, row.reason, &findings) }
     }
 
-    private func warnOfNote(
+    private func doubtNote(
         line: Int, _ reason: String, remedy: String = "remove it", _ findings: inout Findings
     ) {
-        guard !findings.hasWarned(of: .header, line: line) else { return }
-        findings.warnOfRow(
+        guard !findings.hasReported(.header, line: line) else { return }
+        findings.doubtRow(
             .note, line: line,
-            "the row is stored, but \(reason); confirm with --no-skip-notes, or \(remedy)")
+            "the row \(reason); confirm with --no-skip-notes, or \(remedy)")
     }
 
     private func shift(in row: Row, _ signs: RowSigns) -> String? {
@@ -112,7 +122,7 @@ struct RowJudge {
         }
     }
 
-    /// Warns of two stray quotes in one column, which make one cell of all rows between them.
+    /// Doubts two stray quotes in one column, which make one cell of all rows between them.
     private func reviewQuotes(in row: Row, _ findings: inout Findings) {
         let perRow = row.cells.count - 1
         let column = row.cells.firstIndex { cell in
@@ -123,29 +133,35 @@ struct RowJudge {
             return cell.count { $0 == delimiter } >= least
         }
         guard let column else { return }
-        findings.warnOfRow(
-            .shift, line: row.line,
-            "the row is stored, but its cell \(row.cited(column)) has lines that look like further "
+        findings.doubtRow(
+            .swallowedRows, line: row.line,
+            "the cell \(row.cited(column)) has lines that look like further "
                 + "rows; confirm with --dialect quoted, or use --dialect plain")
     }
 
     private func reviewCount(of row: Row, _ signs: RowSigns, _ findings: inout Findings) {
-        let isShort = signs.hasRareCount && signs.cellCount < signs.usualCount
+        guard !signs.isCutOff else {
+            return findings.doubtRow(
+                .cellCount, line: row.line,
+                "the file ends within this row, so it is probably cut; confirm with --ragged")
+        }
+        let isShort =
+            !signs.omitsOnlyEnd
+            && (signs.cellCount < columns.names.count
+                || signs.hasRareCount && signs.cellCount < signs.usualCount)
         let differs = isShort || signs.hasSurplus
         // If each amount has a comma for its thousands, only the header shows the shift.
-        guard differs || columns.headerCells > 0 && signs.cellCount > columns.headerCells,
-            !findings.hasWarned(of: .shortRow, line: row.line),
-            !findings.hasWarned(of: .unnamedColumn, line: row.line)
+        guard differs || columns.headerCells > 0 && signs.cellCount > columns.headerCells
         else { return }
         var text: String {
-            "the row is stored, but has \(isShort ? "fewer" : "more") cells than "
+            "the row has \(isShort ? "fewer" : "more") cells than "
                 + "\(differs ? "other rows" : "the header"), so they can be shifted; confirm with "
                 + "--ragged, or check its delimiters"
         }
         if differs, signs.hasRareCount {
-            findings.warnOfRow(.cellCount, line: row.line, text)
+            findings.doubtRow(.cellCount, line: row.line, text)
         } else {
-            findings.warn(differs ? .surplus : .pastHeader, line: row.line, text)
+            findings.doubt(differs ? .surplus : .pastHeader, line: row.line, text)
         }
     }
 
@@ -153,7 +169,9 @@ struct RowJudge {
         if signs.hasTotalLabel { return "looks like a total" }
         let isLabelled = signs.opening != .none
         if let sum = signs.sum, isLabelled || signs.lacking > 0 { return total(in: row, sum) }
-        if signs.isSparse || signs.lacking > 0 && (isLabelled || row.isPhrase) {
+        if signs.isSparse && !signs.omitsOnlyEnd
+            || signs.lacking > 0 && (isLabelled || row.isPhrase)
+        {
             return "looks like a note: it lacks \(signs.lacking) of the \(signs.usual) usual cells"
         }
         let labels = signs.certainLabels
@@ -179,7 +197,7 @@ struct RowJudge {
     }
 
     private func label(in row: Row, _ column: Int) -> String {
-        "\(row.cited(column)) is unlike the other cells of \(columns.cited(column))"
+        "has \(row.cited(column)), which is unlike the other cells of \(columns.cited(column))"
     }
 }
 

@@ -18,12 +18,14 @@ struct RowObject {
     }
 
     /// Returns the object with a member for each name. Missing cells are empty.
-    func bytes(of cells: [[UInt8]]) -> [UInt8] {
+    func bytes(of row: Row) -> [UInt8] {
+        let cells = row.cells
         var output = [UInt8(ascii: "{")]
         let count = min(cells.count, starts.count - 1)
         for column in 0..<count {
             output += members[starts[column]..<starts[column + 1] - Self.emptyText.count - 1]
-            JSON.string(cells[column].lossyText).write(to: &output)
+            (row.nulls.contains(column) ? JSON.null : .string(cells[column].lossyText))
+                .write(to: &output)
             output.append(.comma)
         }
         output.reserveCapacity(output.count + members.count - starts[count] + 1)

@@ -35,6 +35,13 @@ struct RowSigns {
     var hasRareCount = false
     /// The number of cells in most rows.
     var usualCount = 0
+    /// Whether the row only omits empty cells at its end: its cells fit their columns, and its last
+    /// cell fits no later column.
+    var omitsOnlyEnd = false
+    /// Whether the file ends within the row, which is short or has an unusual last cell.
+    var isCutOff = false
+    /// Whether the row has a number that is not the sum of the rows above it.
+    var hasOwnFigure = false
 
     /// The first column that is filled.
     var first: Int? { cells.firstIndex { $0.kind != .blank } }

@@ -16,6 +16,12 @@ struct Row {
     var hasInnerQuotes = false
     /// Whether a mark of ``CellGuards`` was removed.
     var hadGuard = false
+    /// Whether the file ends within the row's line.
+    var lacksLineEnd = false
+    /// The columns in which a dump has NULL. Their cells are empty.
+    var nulls: Set<Int> = []
+    /// Whether a dump has an escape that its database does not write.
+    var hasStrayEscape = false
 
     /// The number of cells, without the blank cells at the end.
     var width: Int { cells.lastIndex { !$0.isBlank }.map { $0 + 1 } ?? 0 }
@@ -34,6 +40,7 @@ struct Row {
 }
 
 /// Cuts a stream into rows and cells. Source: RFC 4180, with any delimiter and any line end.
+/// In a dump, a backslash takes the meaning of the next character away.
 struct RowSplitter {
     /// The largest number of cells in a row, as in a spreadsheet.
     private static let cellsMax = 16_384
@@ -51,6 +58,8 @@ struct RowSplitter {
 
     private let delimiter: UInt8
     private let options: ReadOptions
+    private let dump: DumpSyntax?
+    private var isEscaped = false
     private var counter = LineCounter()
     private var place = Place.cellStart
     private var cell: [UInt8] = []
@@ -61,6 +70,7 @@ struct RowSplitter {
     init(delimiter: UInt8, _ options: ReadOptions) {
         self.delimiter = delimiter
         self.options = options
+        dump = options.dump
     }
 
     /// Returns the rows that end in this piece, without empty lines. Stops after `rowsMax` rows.
@@ -76,6 +86,7 @@ struct RowSplitter {
                 row.line = line
             }
             rowBytes += 1
+            if dump != nil, takeAsDump(byte) { continue }
             if place == .quoted {
                 if byte == .quote { place = .afterQuote } else { cell.append(byte) }
                 if byte.isLineEnd { row.spansLines = true }
@@ -88,13 +99,27 @@ struct RowSplitter {
             }
         }
         try InputError.checkLength(rowBytes, line: row.line)
-        if isLast, rowBytes > 0 { rows.append(try endRow()) }
-        return rows
+        guard isLast, rowBytes > 0 else { return rows }
+        row.lacksLineEnd = true
+        return rows + [try endRow()]
+    }
+
+    /// Adds the byte to the cell if only a dump has it as data there. Returns whether it has.
+    private mutating func takeAsDump(_ byte: UInt8) -> Bool {
+        guard place != .afterQuote, place != .closed else { return false }
+        let isData =
+            isEscaped || byte == .backslash
+            || byte == .carriageReturn && dump?.keepsCarriageReturns == true
+        guard isData else { return false }
+        isEscaped = !isEscaped && byte == .backslash
+        cell.append(byte)
+        if place == .cellStart { place = .unquoted }
+        return true
     }
 
     private mutating func takeOutsideQuotes(_ byte: UInt8) {
         switch place {
-        case .cellStart where byte == .quote && options.dialect != .plain:
+        case .cellStart where byte == .quote && dump?.hasQuotes ?? (options.dialect != .plain):
             (cell, place, row.hasQuotedCell) = ([], .quoted, true)
         case .afterQuote where byte == .quote:
             cell.append(byte)
@@ -115,9 +140,25 @@ struct RowSplitter {
                 "the row has over \(Self.cellsMax) cells: remove columns, or name the --format")
         }
         if place == .closed { endTail() }
-        if place == .cellStart || place == .unquoted { trimCell() }
+        let isUnquoted = place == .cellStart || place == .unquoted
+        if let dump {
+            decodeCell(of: dump, isUnquoted: isUnquoted)
+        } else if isUnquoted {
+            trimCell()
+        }
         row.cells.append(exchange(&cell, with: []))
         place = .cellStart
+    }
+
+    private mutating func decodeCell(of dump: DumpSyntax, isUnquoted: Bool) {
+        if isUnquoted, cell == dump.null {
+            row.nulls.insert(row.cells.count)
+            cell = []
+        } else if let bytes = dump.unescape(cell) {
+            cell = options.trims == true ? Array(bytes.trimmed) : bytes
+        } else {
+            row.hasStrayEscape = true
+        }
     }
 
     private mutating func trimCell() {

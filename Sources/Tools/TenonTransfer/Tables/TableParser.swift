@@ -8,14 +8,13 @@ struct TableParser: RecordParser {
     private let header: Row?
     /// Nil if the sample has no complete row.
     private let columns: Columns?
-    /// Whether quotes and backslashes can have another meaning, because TSV has no standard.
-    private let doubtsDialect: Bool
+    private let delimiter: UInt8
     private let guards: CellGuards
-    /// Nil for an export, whose rows are all records.
+    /// Nil for an export or a dump, whose rows are all records.
     private var judge: RowJudge?
     /// The rows that are split, and wait for room in the findings.
     private var waiting: ArraySlice<Row> = []
-    private var keys = KeyReview()
+    private let keys: KeyReview
     /// The line of a first row that can contain units.
     private var unitsLine: Int?
 
@@ -37,7 +36,8 @@ struct TableParser: RecordParser {
             throw InputError(line: top.line, InputError.notText.description)
         }
         let header = try sample.header(options)
-        if let header, header.width > 1, header.cells.dropFirst().allSatisfy({ $0.first == .space })
+        if let header, header.width > 1, options.dump == nil,
+            header.cells.dropFirst().allSatisfy({ $0.first == .space })
         {
             options.trims = given.trims ?? true
         }
@@ -49,17 +49,18 @@ struct TableParser: RecordParser {
         self.options = options
         self.header = header
         splitter = RowSplitter(delimiter: sample.delimiter, options)
-        doubtsDialect = sample.delimiter == .tab && options.dialect == nil
+        delimiter = sample.delimiter
+        keys = KeyReview(options)
         let body = sample.rows.filter { $0.line > header?.line ?? 0 }
         guards = CellGuards(body: body, options)
-        if let columns, !columns.isExport {
+        if let columns, !columns.isExport, options.dump == nil {
             judge = RowJudge(
                 header: header, body: body, columns, delimiter: sample.delimiter, options)
         }
         review(sample, &findings)
         let rest = TableSample(rows: body)
-        if header != nil, judge != nil, options.hasHeader == nil, body.count > 2,
-            rest.beginsWithLabels
+        if header != nil, judge != nil, options.hasHeader == nil, options.skipsNotes != false,
+            body.count > 2, rest.beginsWithLabels
         {
             unitsLine = body[0].line
         }
@@ -75,11 +76,12 @@ struct TableParser: RecordParser {
         while !findings.isFull, let row = waiting.popFirst() {
             if let header, row.line <= header.line {
                 if row.line == header.line { try checkWhole(header, row) }
-            } else if row.width > 0 || row.hasStrayQuote {
+            } else if row.width > 0 || row.hasStrayQuote || options.dump != nil {
                 try take(row, &findings)
             }
         }
         if isLast, waiting.isEmpty { judge?.finish(&findings) }
+        findings.undecidedLine = judge?.undecidedLine
     }
 
     /// Throws an error if the sample has ended within the header.
@@ -98,20 +100,29 @@ struct TableParser: RecordParser {
         }
         var row = given
         let isHeader = row.cells == header?.cells
-        if !isHeader, !columns.isExport { guards.remove(from: &row, &findings) }
+        if !isHeader, judge != nil {
+            guards.remove(from: &row, &findings)
+            reviewDialect(of: row, &findings)
+        }
         let verdict = isHeader ? .repeatedHeader : judge?.verdict(on: row)
-        if row.line == unitsLine { warnOfUnits(in: row, verdict, &findings) }
+        if row.line == unitsLine { doubtUnits(in: row, verdict, &findings) }
         switch verdict {
         case .repeatedHeader?:
-            findings.warn(.repeatedHeader, line: row.line, "the repeated header is skipped")
+            findings.note(.repeatedHeader, line: row.line, "the repeated header is skipped")
         case .skipped(let reason)?: findings.skip(line: row.line, reason)
+        case .doubted(let problem)?: findings.doubtRow(.note, line: row.line, problem)
         case .refused(let problem)?: findings.add(line: row.line) { _ in throw InputError(problem) }
-        case nil: findings.add(line: row.line) { try columns.record(of: row, &$0) }
+        case nil:
+            findings.add(line: row.line) { findings in
+                let record = try columns.record(of: row, &findings)
+                if !columns.isExport { reviewDumped(row, record, &findings) }
+                return record
+            }
         case .record(let signs)?:
             findings.add(line: row.line) { findings in
                 let record = try columns.record(of: row, &findings)
                 judge?.accept(row, signs, &findings)
-                review(row, &findings)
+                reviewCells(of: row, &findings)
                 keys.review(record.key, line: row.line, &findings)
                 return record
             }
@@ -123,54 +134,70 @@ struct TableParser: RecordParser {
             if options.hasHeader == nil { sample.reviewWithoutHeader(&findings) }
             return
         }
-        if sample.rows[0].line < header.line {
-            findings.warn(
-                .title, line: header.line,
-                "this row is the header, and the title above it is skipped; "
-                    + "confirm with --skip-lines \(header.line - 1), or use --no-header")
+        let title = sample.rows.prefix { $0.line < header.line }
+        if let wide = title.first(where: { $0.width > 1 && $0.width * 2 > header.width }) {
+            findings.doubt(
+                .title, line: wide.line,
+                "the row stands above the header, and can be a title or a record; "
+                    + "use --skip-lines \(header.line - 1) or --no-header")
+        } else if !title.isEmpty {
+            findings.note(
+                .title, line: header.line, "this row is the header, and the title above is skipped")
         }
-        if let name = columns?.unused { findings.warnOfUnused(name, line: header.line) }
+        if let name = columns?.unused { findings.doubtUnused(name, line: header.line) }
         if let name = columns?.repeated {
-            findings.warn(
+            findings.note(
                 .repeatedName, line: header.line,
                 "the name \(name.cited) occurs twice, so later columns get a number behind it")
         }
     }
 
-    private func warnOfUnits(in row: Row, _ verdict: RowJudge.Verdict?, _ findings: inout Findings)
-    {
-        if case .skipped? = verdict { return }
-        findings.warn(
+    private func doubtUnits(in row: Row, _ verdict: RowJudge.Verdict?, _ findings: inout Findings) {
+        guard case .record? = verdict else { return }
+        findings.doubt(
             .header, line: row.line,
-            "the row is read as a record, but has a word where the next rows have numbers; "
-                + "confirm with --header, or remove a row of units")
+            "the row has a word where the next rows have numbers; remove a row of units, "
+                + "or confirm with --no-skip-notes")
     }
 
-    private func review(_ row: Row, _ findings: inout Findings) {
+    private func reviewCells(of row: Row, _ findings: inout Findings) {
         if row.hasPaddedCell, options.trims == nil {
-            findings.warn(
-                .spaces, line: row.line, "spaces around a cell are kept; use --trim or --no-trim")
+            findings.doubt(
+                .spaces, line: row.line,
+                "spaces around a cell can be padding or data; use --trim or --no-trim")
         }
         if row.hasInnerQuotes, options.dialect == nil {
-            findings.warn(
+            findings.doubt(
                 .innerQuotes, line: row.line,
-                "quotes within a cell are read as text; confirm with --dialect quoted")
+                "quotes within a cell are not doubled; --dialect quoted reads them as text")
         }
-        guard doubtsDialect else { return }
-        if row.hasQuotedCell {
-            findings.warn(
+    }
+
+    /// Doubts the meaning of quotes and backslashes. TSV has no standard, and databases have theirs.
+    private func reviewDialect(of row: Row, _ findings: inout Findings) {
+        guard options.dialect == nil else { return }
+        if delimiter == .tab, row.hasQuotedCell {
+            findings.doubt(
                 .quotes, line: row.line,
-                "quotes around cells are removed; confirm with --dialect quoted, "
-                    + "or use --dialect plain")
+                "quotes around cells can be marks or data; --dialect quoted removes them, "
+                    + "--dialect plain keeps them")
         }
-        let mayEscape = { (cell: [UInt8]) in
-            cell.contains(.backslash) && TabSeparated.unescape(cell[...]) != nil
-        }
-        if header == nil, row.cells.contains(where: mayEscape) {
-            findings.warn(
+        if let cell = row.cells.first(where: { DumpSyntax.hasSign($0, delimiter: delimiter) }) {
+            findings.doubt(
                 .backslash, line: row.line,
-                "backslashes are stored as text; confirm with --dialect quoted, "
-                    + "or read escapes with --dialect export")
+                "\(cell.lossyText.cited) has another meaning in the dump of a database; "
+                    + "\(DumpSyntax.advice), or read it as text with --dialect quoted")
         }
+    }
+
+    private func reviewDumped(_ row: Row, _ record: TransferRecord, _ findings: inout Findings) {
+        keys.review(record.key, line: row.line, &findings)
+        guard options.dump?.keepsCarriageReturns == true, row.cells.last?.last == .carriageReturn,
+            !options.accepted.contains(.invisibleCharacters)
+        else { return }
+        findings.doubt(
+            .carriageReturn, line: row.line,
+            "the carriage return can end the line or the last cell; --trim removes it, "
+                + "--accept invisible-characters keeps it")
     }
 }

@@ -19,7 +19,8 @@ struct TableSample {
 
     /// Splits `text` at the delimiter that reveals the header, or else gives the most even rows.
     init(_ text: [UInt8], _ options: ReadOptions) throws(InputError) {
-        let named = options.delimiter ?? (options.format == .tsv ? .tab : nil)
+        let named =
+            options.delimiter ?? options.dump?.delimiter ?? (options.format == .tsv ? .tab : nil)
         var all: [TableSample] = []
         var failure: InputError?
         for delimiter in named.map({ [$0] }) ?? Self.delimiters {
@@ -81,9 +82,8 @@ struct TableSample {
     /// Returns the row that names the chosen columns. A title can name them too, but is narrower.
     func namedHeader(_ options: ReadOptions) -> Row? {
         guard options.hasHeader != false else { return nil }
-        let names = [options.key ?? "key", options.value].compactMap { $0 }.filter {
-            Int($0) == nil
-        }
+        let names = ([options.key ?? "key", options.value].compactMap { $0 } + options.furtherKeys)
+            .filter { Int($0) == nil }
         guard !names.isEmpty else { return nil }
         let naming = rows.prefix(options.key == nil ? Self.headRowsMax : Self.rowsMax).filter {
             row in
@@ -140,21 +140,21 @@ struct TableSample {
         }
     }
 
-    /// Warns if the first rows, which are read as records, look like a header or a title.
+    /// Adds a doubt if the first rows, which are read as records, look like a header or a title.
     func reviewWithoutHeader(_ findings: inout Findings) {
         guard let first = rows.first, rows.count > 1 else { return }
         if beginsWithLabels || hasOnlyLabels {
-            findings.warn(
+            findings.doubt(
                 .header, line: first.line,
-                "the row with \(first.names[0].cited) is stored, but can be a header; "
+                "the row with \(first.names[0].cited) can be a header or a record; "
                     + "use --header or --no-header")
         }
         let pairs = zip(rows.prefix(Self.headRowsMax), rows.dropFirst())
         let gap = pairs.first { !$0.hasQuotedCell && $1.line > $0.line + 1 }?.0
         if let last = gap ?? (first.width == 1 ? first : nil) {
-            findings.warn(
+            findings.doubt(
                 .title, line: last.line,
-                "the rows up to here are read as records, but can be a title; "
+                "the rows up to here can be a title or records; "
                     + "use --skip-lines \(last.line) or --no-header")
         }
     }

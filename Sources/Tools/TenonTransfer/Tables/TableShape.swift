@@ -116,7 +116,23 @@ struct TableShape {
             if kind != .blank { noteCell(at: column, isFirst: column == first, in: &signs) }
         }
         if misfits > 0 { signs.shift = shift(in: row, signs, misfits: misfits) }
+        if count <= width { noteEnd(of: row, in: &signs) }
         return signs
+    }
+
+    private func noteEnd(of row: Row, in signs: inout RowSigns) {
+        let last = signs.cellCount - 1
+        let kind = signs.kind(at: last)
+        let isShort = signs.cellCount < namedCount
+        // Among several other rows, a rare form is a sign. A single other row shows no habit.
+        let hasHabits = tally.rows >= 3
+        signs.isCutOff =
+            row.lacksLineEnd
+            && (isShort && signs.hasRareCount || hasHabits && tally.count(kind, in: last) == 0)
+        guard isShort, !signs.isCutOff, !(hasHabits && signs.hasRareCount) else { return }
+        signs.omitsOnlyEnd =
+            signs.labels == 0
+            && (kind == .blank || (last + 1..<width).allSatisfy { tally.count(kind, in: $0) == 0 })
     }
 
     private func noteLack(of column: Int, in signs: inout RowSigns) {
@@ -139,6 +155,11 @@ struct TableShape {
             totals[column].equals(cell.amount) || subtotals[column].equals(cell.amount)
         {
             signs.sum = column
+        }
+        if cell.kind == .integer || cell.kind == .decimal,
+            cell.amount != totals[column].value, cell.amount != subtotals[column].value
+        {
+            signs.hasOwnFigure = true
         }
     }
 

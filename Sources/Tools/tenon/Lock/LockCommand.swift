@@ -26,6 +26,7 @@ struct LockCommand: AsyncParsableCommand {
             """)
 
     @OptionGroup var options: KeyspaceOptions
+    @OptionGroup var form: KeyForm
     @Option(help: .time("The time after which a dead holder loses the lock (default: 10s)."))
     var lease: TimeOption?
     @Option(help: .time("The longest wait for the lock (default: no limit)."))
@@ -42,6 +43,7 @@ struct LockCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
+        let key = try form.key(key, "key").tenonBytes
         let lease = lease?.span ?? .seconds(10)
         let job = try LockedJob(program, lease: lease, grace: grace?.span ?? .seconds(10))
         try await options.withKeyspace { keyspace in

@@ -1,4 +1,5 @@
 import ArgumentParser
+import TenonClient
 import TenonCore
 import TenonTerminal
 import TenonWire
@@ -21,7 +22,8 @@ struct PolicyOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "The city or datacenter (shanghai/sh1) that leads the keys with this prefix. An empty "
-                + "prefix means all keys. The option may be repeated.", valueName: "prefix=city"))
+                + "prefix means all keys, and a JSON array a tuple. The option may be repeated.",
+            valueName: "prefix=city"))
     var home: [HomeOption] = []
     @Option(
         name: .customLong("then"),
@@ -120,7 +122,7 @@ enum SwitchOption: String, CaseIterable, ExpressibleByArgument {
     case on, off
 }
 
-/// `PREFIX=CITY`. The last `=` ends the prefix.
+/// `PREFIX=CITY`. The last `=` ends the prefix, and a JSON array is a tuple.
 struct HomeOption: ExpressibleByArgument {
     let home: PlacementPolicy.Home
 
@@ -128,7 +130,8 @@ struct HomeOption: ExpressibleByArgument {
         guard let sign = argument.lastIndex(of: "=") else { return nil }
         let city = argument[argument.index(after: sign)...]
         guard CityList.isCity(city) else { return nil }
-        home = PlacementPolicy.Home(prefix: Bytes(argument[..<sign]), city: String(city))
+        let prefix = TupleKey(argument: argument[..<sign])?.tenonBytes ?? Bytes(argument[..<sign])
+        home = PlacementPolicy.Home(prefix: prefix, city: String(city))
     }
 }
 

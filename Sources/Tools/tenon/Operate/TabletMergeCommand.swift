@@ -39,7 +39,7 @@ extension TabletCommand {
         }
 
         func run() async throws {
-            let border = try at.map { try form.bytes(of: $0, "--at") }
+            let border = try at.map { try form.key($0, "--at") }
             try await connection.withClient { client in
                 let source = try self.source(at: border, in: try await client.describeAtLeader())
                 let id = source.id

@@ -30,7 +30,7 @@ extension TabletCommand {
         var tablet: String
 
         func run() async throws {
-            let key = try form.bytes(of: at, "--at")
+            let key = try form.key(at, "--at")
             try await connection.withClient { client in
                 let (id, before) = try await order(at: key, client)
                 let split = try await wait.wait(

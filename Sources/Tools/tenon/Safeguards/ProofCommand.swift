@@ -41,6 +41,7 @@ extension ProofCommand {
         @Option(help: .file("The exact bytes that the write of version --at has put."))
         var valueFile: String?
         @Flag(help: "The key is in base64.") var base64 = false
+        @OptionGroup var form: KeyForm
         @Argument(help: "The keyspace.") var keyspace: String
         @Argument(help: "The key.") var key: String
 
@@ -49,7 +50,7 @@ extension ProofCommand {
         }
 
         func run() async throws {
-            guard let key = base64 ? Base64.decode(key) : Bytes(key) else {
+            guard let key = base64 ? Base64.decode(key) : try form.key(key, "key").tenonBytes else {
                 throw ValidationError("The key is not base64.")
             }
             try await connection.withClient(isOrder: false) { client in

@@ -163,8 +163,12 @@ extension Verb: ExpressibleByArgument {
 }
 
 extension Bytes {
-    /// Reads a text in which `%XX` stands for a byte; nil if a `%` lacks its two digits.
+    /// Reads a tuple, or a text in which `%XX` stands for a byte; nil if a `%` lacks its digits.
     init?(escaped text: some StringProtocol) {
+        if let tuple = TupleKey(argument: text), !tuple.parts.isEmpty {
+            self = tuple.tenonBytes
+            return
+        }
         let parts = Array(text.utf8).split(
             separator: UInt8(ascii: "%"), omittingEmptySubsequences: false)
         var bytes = Array(parts[0])
@@ -181,7 +185,7 @@ extension Bytes {
     /// The bytes as printable ASCII without spaces.
     var escaped: String {
         array.map {
-            (0x21...0x7E).contains($0) && $0 != UInt8(ascii: "%")
+            (0x21...0x7E).contains($0) && !"%[".utf8.contains($0)
                 ? String(UnicodeScalar($0)) : "%" + hexadecimal(UInt64($0), digits: 2)
         }.joined()
     }

@@ -1,0 +1,140 @@
+import TenonClient
+import TenonCore
+
+/// The keyspace of an import, and the rule for the values that it already has.
+struct ImportTarget: Sendable {
+    typealias Record = ImportBatch.Record
+
+    /// The treatment of a key that has a value.
+    enum Rule {
+        /// Another value is an error. An equal value is written again, so an import can be repeated.
+        case refuse
+        case keep
+        case replace
+    }
+
+    /// The result of writing some records.
+    struct Ended: Sendable {
+        /// The number of records that are certainly written.
+        var written = 0
+        /// The number of keys that keep their value.
+        var kept = 0
+        /// The lines with errors. If an error does not concern a single record, the line is the
+        /// first in the batch.
+        var failures: [(line: Int, error: TenonError)] = []
+    }
+
+    /// The most attempts to write a batch whose keys other clients keep changing.
+    private static let attemptsMax = 10
+
+    let rule: Rule
+    let pace = BulkPace()
+    /// The cluster's time at the start of the import.
+    let start: WallTime
+    private let startedAt = ContinuousClock.now
+    private let keyspace: Keyspace
+
+    init(_ keyspace: Keyspace, rule: Rule, clusterTime: WallTime) {
+        self.keyspace = keyspace
+        self.rule = rule
+        start = clusterTime
+    }
+
+    /// The cluster's time.
+    private var now: WallTime {
+        let passed = (ContinuousClock.now - startedAt) / .milliseconds(1)
+        return WallTime(milliseconds: start.milliseconds + UInt64(passed))
+    }
+
+    /// Throws an error if the rule refuses one of the records.
+    func check(_ records: [Record]) async throws(TenonError) {
+        guard rule == .refuse, !records.isEmpty else { return }
+        for (record, value) in zip(records, try await values(of: records))
+        where value != nil && value?.bytes != record.value {
+            throw Self.refusal(of: record).inLine(record.line)
+        }
+    }
+
+    /// Writes a batch. If a record is invalid or too large, writes each record separately.
+    func put(_ records: [Record]) async -> Ended {
+        var ended = Ended()
+        var rest = records
+        do throws(TenonError) {
+            try await write(&rest, &ended)
+        } catch  where error.isOfARecord && rest.count > 1 {
+            // Separate writes show which record caused the error.
+            for record in rest {
+                let single = await put([record])
+                ended.written += single.written
+                ended.kept += single.kept
+                ended.failures += single.failures
+                guard single.failures.allSatisfy(\.error.isOfARecord) else { break }
+            }
+        } catch {
+            ended.failures.append(((rest.first ?? records[0]).line, error))
+        }
+        return ended
+    }
+
+    /// Writes the records, and removes each one whose result is in `ended`.
+    private func write(_ rest: inout [Record], _ ended: inout Ended) async throws(TenonError) {
+        guard rule != .replace else {
+            try await keyspace.putMany(rest.pairs, lifetimes: rest.lifetimes(at: now), pace: pace)
+            ended.written += exchange(&rest, with: []).count
+            return
+        }
+        var conditions = rest.map { _ in Condition.absent }
+        for _ in 0..<Self.attemptsMax {
+            let versions = try await keyspace.putMany(
+                rest.pairs, if: conditions, lifetimes: rest.lifetimes(at: now), pace: pace)
+            ended.written += versions.count { $0 != nil }
+            rest = zip(rest, versions).filter { $1 == nil }.map(\.0)
+            guard !rest.isEmpty else { return }
+            var found = Array(zip(rest, try await values(of: rest)))
+            if rule == .keep {
+                found.removeAll { $1 != nil }
+                ended.kept += rest.count - found.count
+            } else if let (record, _) = found.first(where: { $1 != nil && $1?.bytes != $0.value }) {
+                return ended.failures.append((record.line, Self.refusal(of: record)))
+            }
+            rest = found.map(\.0)
+            conditions = found.map { $1.map { .version($0.version) } ?? .absent }
+            guard !rest.isEmpty else { return }
+        }
+        throw TenonError(.conflict, .notApplied, "other clients keep changing the keys")
+    }
+
+    private func values(of records: [Record]) async throws(TenonError) -> [StoredValue?] {
+        try await keyspace.readMany(records.map(\.key)).map(\.value)
+    }
+
+    private static func refusal(of record: Record) -> TenonError {
+        TenonError(
+            .denied, .notApplied,
+            "the key \(record.key) already has another value: --replace overwrites such values, "
+                + "and --if-absent keeps them")
+    }
+}
+
+extension [ImportBatch.Record] {
+    fileprivate var pairs: [(key: Bytes, value: Bytes)] { map { ($0.key, $0.value) } }
+
+    /// Returns the rest of each lifetime, by the index of its record.
+    fileprivate func lifetimes(at now: WallTime) -> [Int: TimeSpan] {
+        var lifetimes: [Int: TimeSpan] = [:]
+        for (place, record) in enumerated() {
+            if let lifetime = record.lifetime(at: now) { lifetimes[place] = lifetime }
+        }
+        return lifetimes
+    }
+}
+
+extension TenonError {
+    /// Whether the error concerns only this record, so that other records can succeed.
+    var isOfARecord: Bool { kind == .tooLarge || kind == .invalid }
+
+    /// The same error, with the line of its record.
+    func inLine(_ line: Int) -> TenonError {
+        TenonError(kind, outcome, "line \(line): \(message)", retryAfter: retryAfter)
+    }
+}
