@@ -195,4 +195,7 @@ package enum Mark: Int, CaseIterable, Sendable {
     case watchReadsStore
     case moveStalled
     case firstMembersReplaced
+    case writePausedForRead
+    case appendAwaitsEarlierOne
+    case cutSpoilt
 }

@@ -336,6 +336,14 @@ package enum PlantedFault: Sendable {
     case readPassesAppend
     /// An append gets the version of its tablet's vote, not of the commit (Rule S15).
     case appendKeepsVote
+    /// An append gets its version while an earlier append to its sequence is open (Rule S15).
+    case appendPassesEarlierOne
+    /// A read over tablets takes the versions of its probes without a check (Rule S16).
+    case cutUnchecked
+    /// A stale read over tablets takes the version of each replica (Rule S16).
+    case staleCutIgnoresPartners
+    /// A read of several keys chooses its version while a transaction writes one (Rule S16).
+    case readSplitsRealTime
     /// A flush leaves out the committed amounts whose sums are not written yet (Rule S14).
     case waitingAmountsNotFlushed
     /// A linearizable read of a key returns a sum from the middle of a pool (Rule S14).

@@ -62,6 +62,8 @@ package enum RequestBody: Hashable, Sendable {
     /// Reads a page of a scan. Indirect, because a scan request is three times as large as the
     /// others.
     indirect case scan(ScanRequest)
+    /// Reads a ``CutAnswer``.
+    indirect case cut(CutRequest)
     /// Reads the next changes of a key range.
     indirect case watch(WatchRequest)
     /// Reads a ``BackupPage``.
@@ -121,6 +123,7 @@ extension RequestBody {
         case .get(_, _, let staleness), .getMany(_, _, let staleness): staleness
         case .lifetime(_, let staleness): staleness
         case .scan(let scan): scan.staleness
+        case .cut(let cut): cut.staleness
         case .watch(let watch): watch.staleness
         case .backup(let backup): backup.subject == .present ? .none : .any
         default: .none
@@ -137,6 +140,7 @@ extension RequestBody {
         case .direct(.repair): .combining
         case .direct(.forced): .judging
         case .compact, .lifetime: .aging
+        case .cut: .safeDefaults
         case .direct(.site): .combining
         case .direct(.access(.consentToSuccessor)): .judging
         case .direct(.recordDrill(_, .some)), .direct(.recordVerification): .combining
@@ -242,6 +246,9 @@ package struct Request: Hashable, Sendable {
         case .backup(let backup):
             writer.uint8(12)
             backup.encode(to: &writer)
+        case .cut(let cut):
+            writer.uint8(16)
+            cut.encode(to: &writer)
         case .describe: writer.uint8(5)
         case .status: writer.uint8(6)
         case .transferLeadership(let node):
@@ -300,6 +307,7 @@ package struct Request: Hashable, Sendable {
         case 15:
             let staleness = try Staleness(from: &reader)
             self.body = .lifetime(key: try reader.key(), staleness: staleness)
+        case 16: self.body = .cut(try CutRequest(from: &reader))
         case RequestBody.injectFaultKind:
             self.body = .injectFault(try FaultOrder(from: &reader))
         case RequestBody.clearFaultsKind: self.body = .clearFaults
@@ -339,9 +347,7 @@ extension ScanRequest {
         }
         from = try reader.key()
         to = try reader.flag("to") ? reader.key() : nil
-        page =
-            try reader.flag("page")
-            ? reader.lengthPrefixedBytes("page", atMost: ScanRequest.pageTokenBytesMax) : nil
+        page = try reader.optionalPage()
     }
 }
 
@@ -362,5 +368,9 @@ extension ByteWriter {
 extension ByteReader {
     mutating func optionalTimestamp() throws(DecodingError) -> Timestamp? {
         try flag("version") ? identifier(Timestamp.self) : nil
+    }
+
+    mutating func optionalPage() throws(DecodingError) -> Bytes? {
+        try flag("page") ? lengthPrefixedBytes("page", atMost: ScanRequest.pageTokenBytesMax) : nil
     }
 }

@@ -117,6 +117,7 @@ extension Call.Work {
         case .write(.put(let key, let value, _)): key.count + value.count
         case .write(let operation): operation.steps?.byteCount ?? 64
         case .ask(.getMany(let keys, _, _)): keys.reduce(0) { $0 + $1.count }
+        case .ask(.cut(let cut)): cut.keys.reduce(64) { $0 + $1.count }
         case .ask: 64
         }
     }
@@ -152,7 +153,7 @@ extension Call.Work {
         case .ask(.watch): .changes
         case .ask(.describe): .directory
         case .ask(.status): .status
-        case .ask(.keys): .document
+        case .ask(.keys), .ask(.cut): .document
         case .ask(.accessReport), .ask(.security), .ask(.monitor), .ask(.backup), .ask(.lifetime):
             .document
         case .ask(.transferLeadership), .ask(.injectFault), .ask(.clearFaults), .ask(.acceptClock):

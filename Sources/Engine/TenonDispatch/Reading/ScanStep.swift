@@ -24,6 +24,7 @@ package struct ScanStep: Sendable {
     /// The request for the page, within the keys of ``tablet``.
     package private(set) var request: ScanRequest
     private let keys: KeyInterval
+    private let cut: Cut?
 
     /// Chooses the next page.
     ///
@@ -31,13 +32,16 @@ package struct ScanStep: Sendable {
     ///   - scan: the whole scan, without a page token.
     ///   - place: the position; nil for the first page.
     ///   - tablets: the tablets of the keyspace, in the order of keys.
+    ///   - cut: the versions of the scan. With nil, each tablet chooses its own, unless the scan
+    ///     names one.
     /// - Throws: `invalid` if the position belongs to another scan.
-    package init(of scan: ScanRequest, at place: ScanPlace?, in tablets: [TabletDescriptor])
-        throws(CallError)
-    {
+    package init(
+        of scan: ScanRequest, at place: ScanPlace?, in tablets: [TabletDescriptor], cut: Cut? = nil
+    ) throws(CallError) {
         let keys = KeyInterval(lower: scan.from, upper: scan.to)
         let inside = tablets.drop { $0.keys.clipped(to: keys).isEmpty }
             .prefix { !$0.keys.clipped(to: keys).isEmpty }
+        var rest = keys
         var request = scan
         var found = scan.isReversed ? inside.last : inside.first
         switch place {
@@ -53,6 +57,7 @@ package struct ScanStep: Sendable {
             guard token.isReversed == scan.isReversed,
                 keys.contains(token.key) || token.key == keys.upper
             else { throw ScanStep.misfit }
+            rest = token.rest(of: keys)
             found =
                 inside.last { scan.isReversed ? $0.lower < token.key : $0.lower <= token.key }
                 ?? inside.first
@@ -62,9 +67,17 @@ package struct ScanStep: Sendable {
             }
         }
         guard let found else { throw ScanStep.misfit }
-        let part = keys.clipped(to: found.keys)
-        (request.from, request.to) = (part.lower, part.upper)
-        (self.tablet, self.request, self.keys) = (found, request, keys)
+        var part = keys.clipped(to: found.keys)
+        if let section = cut?.firstSection(of: rest, isReversed: scan.isReversed) {
+            part = part.clipped(to: section.keys)
+            request.at = section.version
+        }
+        request.from = part.lower
+        request.to = part.upper
+        self.tablet = found
+        self.request = request
+        self.keys = keys
+        self.cut = cut
     }
 
     private static let misfit = CallError(
@@ -72,22 +85,38 @@ package struct ScanStep: Sendable {
 
     /// Returns the position after the page; nil at the end of the scan.
     ///
-    /// A border becomes a token without a version. Older libraries pass such a token to the node,
-    /// so they too continue at the right key.
-    ///
     /// - Parameter next: the token in the node's answer.
     package func place(after next: Bytes?) -> ScanPlace? {
-        let token =
-            next
-            ?? border.map {
-                PageToken(key: $0, version: nil, isReversed: request.isReversed).encoded()
-            }
-        return token.map { .within(tablet.id, token: $0) }
+        let atBorder = border.map { PageToken(key: $0, version: nil, isReversed: request.isReversed) }
+        guard var token = next.map({ try? PageToken($0) }) ?? atBorder else {
+            return next.map { .within(tablet.id, token: $0) }
+        }
+        if let cut {
+            let rest = token.rest(of: keys)
+            token.version = cut.firstSection(of: rest, isReversed: token.isReversed).version
+        }
+        return .within(tablet.id, token: token.encoded())
     }
 
     /// The key at which the scan leaves the tablet; nil if the scan ends in the tablet.
     private var border: Bytes? {
         if request.isReversed { return request.from == keys.lower ? nil : request.from }
         return request.to == keys.upper ? nil : request.to
+    }
+}
+
+extension ScanPlace {
+    /// The decoded token; nil at a border of the first form, or for a token that is damaged.
+    package var token: PageToken? {
+        guard case .within(_, let token) = self else { return nil }
+        return try? PageToken(token)
+    }
+}
+
+extension PageToken {
+    /// Returns the keys of a scan that are left at this token.
+    package func rest(of keys: KeyInterval) -> KeyInterval {
+        isReversed
+            ? KeyInterval(lower: keys.lower, upper: key) : KeyInterval(lower: key, upper: keys.upper)
     }
 }

@@ -36,6 +36,14 @@ struct AppendLocks {
         return appenders.slot(of: rival.template).map { appenders[$0].id }
     }
 
+    /// Returns the open transactions that append to one of `sequences`, a normal list.
+    ///
+    /// - Complexity: O(open appends).
+    func appenders(to sequences: [KeyInterval]) -> [TransactionID] {
+        appenders.slots.map { appenders[$0] }.filter { sequences.overlaps($0.sequence) }
+            .map(\.id).sorted()
+    }
+
     /// Adds the transactions that conflict with `request`, unless by their ranges.
     ///
     /// - Complexity: O(1) for each key. A request with ranges visits all open appends.

@@ -31,6 +31,7 @@ package struct LockRequest: Hashable, Sendable {
     }
 
     package var sharedKeys: [Bytes] { shares.map(\.key) }
+    package var hasAppends: Bool { !appends.isEmpty }
     package var hasRanges: Bool { !ranges.isEmpty || !scanned.isEmpty }
 
     /// The sequences of the appends, as a normal list.
@@ -199,6 +200,11 @@ package struct LockTable {
             }
         }
         return holders
+    }
+
+    /// Returns the open transactions that append to a sequence of `request`.
+    package func appenders(beside request: LockRequest) -> [TransactionID] {
+        appends.appenders(to: request.sequences)
     }
 
     /// A scanned range excludes writers, and a deleted range also readers.

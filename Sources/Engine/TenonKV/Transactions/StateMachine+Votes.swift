@@ -270,6 +270,14 @@ extension StateMachine {
         return (votes + others.compactMap { transactions.vote(of: $0) }).min()
     }
 
+    /// Returns the lowest vote of the open transactions that write what `read` reads or scans; nil
+    /// if there is none.
+    package func lowestVote(against read: LockRequest) -> Timestamp? {
+        guard hasOpenTransactions else { return nil }
+        // Tidy: a minimum does not depend on the order.
+        return locks.holders(against: read).compactMap { transactions.vote(of: $0) }.min()
+    }
+
     /// Returns the pool of the shared lock on `key`; nil if the key has no such lock.
     package func sharedPool(of key: Bytes) -> SharedPool? { transactions.sums.pool(of: key) }
 

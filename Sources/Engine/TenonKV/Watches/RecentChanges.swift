@@ -63,6 +63,24 @@ package struct RecentChanges {
         return batch
     }
 
+    /// Whether a key that `read` reads or scans may have changed above `version`. A search that
+    /// would visit too many changes counts as a change.
+    package func mayHaveChanged(_ read: LockRequest, after version: Timestamp) -> Bool {
+        let later = changes[place(after: version)...]
+        guard version >= start, later.count <= 4 * Self.visitsMax else { return true }
+        let keys = read.reads.sorted()
+        return later.contains { change in
+            let key = change.change.key
+            let index = keys.firstPlace { $0 >= key }
+            let next = index < keys.count ? keys[index] : nil
+            guard case .deleteRange(_, let to) = change.change else {
+                return next == key || read.scanned.covers(key)
+            }
+            let deleted = KeyInterval(lower: key, upper: to)
+            return next.map(deleted.contains) == true || read.scanned.overlaps(deleted)
+        }
+    }
+
     /// The number of changes that a search above `version` visits, approximately.
     package func visits(after version: Timestamp) -> Int {
         version < start ? 0 : min(changes.count - place(after: version), Self.visitsMax)

@@ -117,7 +117,7 @@ final class ReplicaLifeCycle: NodeComponent {
             let tablet = try opening.tablet(
                 record, nil, opened, hasPromisedNothing: isRecorded, seed: loop.generator.next(),
                 now: now)
-            if let parent = tablets.peek(record.parent) { tablet.inheritHolds(of: parent) }
+            if let parent = tablets.peek(record.parent) { tablet.inheritReadState(of: parent) }
             tablets.insert(tablet)
             owner.directory.applyKeyspace(to: tablet)
             if tablet.follow(owner.leadership.priority) { tablets.touch(tablet) }

@@ -119,6 +119,7 @@ final class ClientRequests: NodeComponent {
         case .lifetime(let key, let staleness): read(.lifetime(key), staleness)
         case .getMany(let keys, let at, let staleness): read(.getMany(keys, at: at), staleness)
         case .scan(let scan): read(.scan(scan), scan.staleness)
+        case .cut(let cut): read(.cut(cut), cut.staleness)
         case .watch(let watch): read(.watch(watch), watch.staleness)
         case .backup(let backup): read(.backup(backup), single.request.body.staleness)
         case .accessReport:

@@ -29,6 +29,7 @@ extension PendingRead {
             case .getMany(let keys, _): $0.key = keys.first
             case .batch(let body): $0.key = self.waiter.members?.first.map { body[$0.payload] }
             case .scan(let scan): $0.key = scan.from
+            case .cut(let cut): $0.key = cut.keys.first ?? cut.ranges.first?.lower
             case .watch(let watch): $0.key = watch.from
             case .backup(let backup): $0.key = backup.keys.lower
             }

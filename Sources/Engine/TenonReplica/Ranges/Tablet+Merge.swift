@@ -102,6 +102,7 @@ extension Tablet {
         digests.content.restart()
         history.noteWrite(machine.lastVersion)
         restartWatches()
+        forgetPartners()
         refuseMisrouted(into: &output)
         output.isReportDue = true
         // Older programs refuse a list of events with an unknown kind.

@@ -1,4 +1,5 @@
 package import TenonCore
+import TenonKV
 package import TenonNodeBase
 import TenonRaft
 import TenonWire
@@ -276,6 +277,15 @@ extension Tablet {
         tellHold(into: &output)
     }
 
+    /// Holds the version of a scan that begins in another tablet, until it asks for `page`.
+    func holdHistory(
+        at version: Timestamp, until page: Bytes?, insteadOf earlier: Bytes?,
+        for owner: ConnectionID, into output: inout TabletOutput
+    ) {
+        history.holds.served(version, after: earlier, next: page, to: owner, now: times.lastTurn)
+        tellHold(into: &output)
+    }
+
     /// Holds the version of a scan that has begun in the source of a merge.
     func holdHistory(at version: Timestamp, into output: inout TabletOutput) {
         history.holds.renew(version, now: times.lastTurn)
@@ -319,8 +329,15 @@ extension Tablet {
         history.holds.keepHold(of: node, now: now)
     }
 
-    /// Takes the holds of the tablet that was split. Its scans continue here, and need the history.
-    package func inheritHolds(of parent: Tablet) { history.holds = parent.history.holds }
+    /// Takes what reads need from the tablet that was split: the holds of its scans, which continue
+    /// here, and the partners of its commits.
+    package func inheritReadState(of parent: Tablet) {
+        history.holds = parent.history.holds
+        guard machine.appliedIndex == record.birth.index,
+            parent.appliedIndex.next >= record.birth.index
+        else { return }
+        transactions.partners = parent.transactions.partners
+    }
 
     /// Returns the messages that tell all holds to `node`; none unless it has a replica with data.
     ///

@@ -15,6 +15,7 @@ package struct PendingRead {
         case getMany([Bytes], at: Timestamp?)
         /// Indirect, because a scan request is three times as large as the other cases.
         indirect case scan(ScanRequest)
+        indirect case cut(CutRequest)
         indirect case watch(WatchRequest)
         indirect case backup(BackupRequest)
     }
@@ -40,6 +41,8 @@ package struct PendingRead {
     var wasHeld = false
     /// The bytes that count for the read from its first load on, because it has lacked them before.
     var reservedBytes = 0
+    /// How often a probe with a pause still waits for the end of the log; nil before its pause.
+    var logWaitsLeft: UInt8?
     /// Nil unless the read has met the lock of an open transaction.
     var lockWait: LockWait?
 
@@ -58,6 +61,7 @@ package struct PendingRead {
         case .get(_, let at), .getMany(_, let at): at
         case .lifetime, .batch: nil
         case .scan(let request): request.at
+        case .cut(let request): request.at
         case .watch(let request): request.reaching
         case .backup(let request): request.subject == .present ? nil : request.through
         }
@@ -71,10 +75,18 @@ package struct PendingRead {
         }
     }
 
+    /// Whether the read waits for a lagging follower for as long as its deadline allows.
+    var isPatient: Bool {
+        switch question {
+        case .watch, .backup: true
+        default: false
+        }
+    }
+
     /// Whether no worker may serve the read, because its look-up changes more than the store.
     var needsLoop: Bool {
         switch question {
-        case .watch, .backup: true
+        case .watch, .backup, .cut: true
         case .get, .getMany, .lifetime, .scan, .batch: false
         }
     }
@@ -89,6 +101,7 @@ package struct PendingRead {
         case .getMany(let keys, _): keys.count
         // Each neighbouring key costs a fraction of a look-up.
         case .scan(let request): 1 + Int(request.limit) / 16
+        case .cut(let request): 1 + (request.keys.count + request.ranges.count) / 16
         }
     }
 }

@@ -14,6 +14,7 @@ extension Tablet {
         guard problem == nil, raft.role == .leader, !refusesAsWitness else {
             return answer(read.waiter, .refusal(notServing), into: &output)
         }
+        if case .cut(let request) = read.question { expect(request, now: now) }
         if let version = read.version, version > machine.lastVersion {
             switch ensureEntry(reaching: version) {
             case .success(let index): read.notBefore = index
@@ -118,6 +119,7 @@ extension Tablet {
             return deferred.leave(read)
         }
         guard hasMemory else { return hold(read) }
+        if case .cut(let request) = read.question { return serve(request, of: &read, into: &output) }
         guard isClearOfLocks(&read) else {
             reached(.readMetLock)
             return reads.awaitLocks(read)
@@ -171,6 +173,7 @@ extension Tablet {
         case .watch(let request):
             serve(request, of: read, into: &output)
             return nil
+        case .cut: preconditionFailure("the cut \(read.waiter.request) looks up no value")
         case .backup(let request): return lookUp(request, blocks, into: &output)
         case .scan(let request):
             var scan = request.forMachine

@@ -72,7 +72,7 @@ extension Tablet {
     func refuseReadsWhileBehind(now: Instant, into output: inout TabletOutput) {
         guard !isLeader else { return }
         let late = reads.removeAwaiting(after: machine.appliedIndex) {
-            !$0.needsLoop && now.since($0.waiter.arrivedAt) >= Tablet.catchUpWaitMax
+            !$0.isPatient && now.since($0.waiter.arrivedAt) >= Tablet.catchUpWaitMax
         }
         for read in late { answer(read.waiter, .refusal(Tablet.catchesUp), into: &output) }
     }

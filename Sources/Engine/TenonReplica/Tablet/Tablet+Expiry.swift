@@ -106,7 +106,7 @@ extension Tablet {
     }
 
     private func propose(_ expiries: [Expiry]) -> Bool {
-        guard let index = proposeExpiry(of: expiries) else { return false }
+        guard !isPaused(expiries), let index = proposeExpiry(of: expiries) else { return false }
         expiry.proposed = LogPosition(index: index, term: raft.term)
         history.noteWrite(clock.last)
         return true

@@ -50,6 +50,7 @@ extension Tablet {
         }
         applying.replaced(applied: restored.appliedIndex)
         if !isPlanted(.watchPassesSnapshot) { restartWatches() }
+        forgetPartners()
         reads.retryLocked()
         expiry = ExpirySearch()
         if isPlanted(.sessionsLostInSnapshot) { machine.loseSessions() }

@@ -96,6 +96,7 @@ package final class Tablet {
         scrub = ScrubState(
             bytesPerSecond: configuration.scrubBytesPerSecond / configuration.tabletCount)
         split.trimBound = machine.lastSplit?.index.previous
+        forgetPartners()
     }
 
     package var id: TabletID { record.tablet }

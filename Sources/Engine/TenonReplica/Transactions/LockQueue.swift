@@ -19,6 +19,9 @@ struct LockedWrite {
     let seniority: Seniority
     /// The header of a prepare; nil for every other write.
     let header: TransactionHeader?
+    /// The transactions that had open appends to the write's sequences when it arrived. A client
+    /// may have seen their commit, so their versions must come first (Rule S15).
+    var earlierAppends: [TransactionID] = []
     /// Whether the write goes first whatever its age, because it is its principal's turn.
     fileprivate(set) var hasTurn = false
 

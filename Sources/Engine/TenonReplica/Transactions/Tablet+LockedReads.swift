@@ -1,12 +1,13 @@
 import TenonCore
 import TenonKV
 import TenonRaft
+import TenonRequestGate
 import TenonWire
 
 /// The progress of a read of the newest values that has met a lock.
 struct LockWait {
-    /// The tablet's last version when the read first met a lock.
-    let metAt: Timestamp
+    /// The tablet's last version when the read first met a lock, or when its pause began.
+    var metAt: Timestamp
     /// The replica had every write that was acknowledged before this time, or its yes vote.
     let closedSince: Instant?
     /// The version at which the read is answered; nil until the first locks are released.
@@ -24,6 +25,11 @@ struct LockWait {
 ///
 /// The versions within a pool of a shared lock need not follow real time. So a linearizable read
 /// of one key closes the pool, and returns the number between two pools (Rule S14).
+///
+/// A linearizable read of several keys cannot take the second step. Another tablet's clock may lift
+/// an open transaction above the present version, so that the read would miss the transaction, but
+/// see a write that it has caused. Instead, new writes of the keys pause until no transaction is
+/// open (Rule S16).
 extension Tablet {
     /// Whether no open transaction stands in the way of a read. May choose the read's version.
     func isClearOfLocks(_ read: inout PendingRead) -> Bool {
@@ -31,6 +37,9 @@ extension Tablet {
         else { return true }
         let lowest = lowestVote(against: read.question)
         if let version = read.fixedVersion { return lowest.map { $0 > version } ?? true }
+        if let keys = read.severalLinearizableKeys, !isPlanted(.readSplitsRealTime) {
+            return isClearOfLocks(&read, on: keys, lowestVote: lowest)
+        }
         guard let lowest else {
             read.lockWait = nil
             return true
@@ -62,12 +71,40 @@ extension Tablet {
         return wait.version.map { lowest > $0 } ?? false
     }
 
+    private func isClearOfLocks(
+        _ read: inout PendingRead, on keys: LockRequest, lowestVote lowest: Timestamp?
+    ) -> Bool {
+        // The read has had its moment, and has loaded blocks since.
+        if let version = read.lockWait?.version, version >= machine.readFloor(in: machine.bounds) {
+            return true
+        }
+        let owner = WritePauses.Owner.request(read.waiter.connection.id, read.waiter.request)
+        guard let lowest else {
+            endPause(of: owner)
+            read.lockWait?.version = machine.lastVersion
+            return true
+        }
+        var wait = LockWait(metAt: read.lockWait?.metAt ?? machine.lastVersion, closedSince: nil)
+        // A transaction that stays open causes only one pause.
+        let span = LockQueue.turnTime + raft.roundTrips.longestLag * 3
+        if lowest > wait.metAt, beginPause(of: owner, for: keys, lasting: span) {
+            wait.metAt = machine.lastVersion
+        }
+        if transactions.pauses.contains(owner) {
+            let awaited = machine.locks.holders(against: keys).sorted()
+            transactions.pauses.note(awaited: awaited, by: owner)
+            transactions.queue.locksChanged()
+        }
+        read.lockWait = wait
+        return false
+    }
+
     private func lowestVote(against question: PendingRead.Question) -> Timestamp? {
         switch question {
         case .get(let key, _), .lifetime(let key): machine.lowestVote(writing: [key])
         case .getMany(let keys, _): machine.lowestVote(writing: keys)
         // Each get with a locked key leaves its batch at the look-up.
-        case .batch: nil
+        case .batch, .cut: nil
         case .scan(let scan):
             machine.lowestVote(writingIn: KeyInterval(lower: scan.from, upper: scan.to))
         // A watch reports only closed versions, so it waits only if it must reach a version.
@@ -86,7 +123,19 @@ extension PendingRead {
         return switch question {
         case .get(let key, _), .lifetime(let key): key
         case .getMany(let keys, _): keys.count == 1 ? keys[0] : nil
-        case .scan, .watch, .backup, .batch: nil
+        case .scan, .cut, .watch, .backup, .batch: nil
+        }
+    }
+
+    /// The keys of a read of several keys that accepts no stale value; nil for all other reads.
+    fileprivate var severalLinearizableKeys: LockRequest? {
+        guard staleness == .none else { return nil }
+        return switch question {
+        case .getMany(let keys, _): keys.count > 1 ? LockRequest(reads: keys, writes: []) : nil
+        case .scan(let scan):
+            LockRequest(
+                reads: [], writes: [], scanned: [KeyInterval(lower: scan.from, upper: scan.to)])
+        case .get, .lifetime, .cut, .watch, .backup, .batch: nil
         }
     }
 }

@@ -30,6 +30,7 @@ extension Tablet {
     var mayMeetLocks: Bool {
         machine.hasOpenTransactions || !transactions.queue.isEmpty
             || transactions.splitPause.until != nil || !transactions.proposed.isEmpty
+            || !transactions.pauses.isIdle
     }
 
     /// Accepts a write whose keys are free. A prepare claims them until its entry is applied.
@@ -73,6 +74,11 @@ extension Tablet {
     /// Returns the locks for which a write must wait, and the open transactions that will still
     /// hold them at the end of the log. Returns nil if the write may be proposed.
     func obstacle(to locked: LockedWrite) -> (LockRequest, holders: [TransactionID])? {
+        if let ahead = transactionsAhead(of: locked),
+            locked.header.map(machine.isPastVoting) != true
+        {
+            return (locked.request, ahead + holders(against: locked.request))
+        }
         if transactions.closing.isEmpty, transactions.due.isEmpty, machine.admits(locked.request),
             !transactions.proposed.conflicts(with: locked.request), !isPaused(locked)
         {
@@ -88,6 +94,21 @@ extension Tablet {
             locked.header.map(machine.isPastVoting) != true
         else { return isPaused(locked) ? (request, []) : nil }
         return (request, found)
+    }
+
+    /// Returns the transactions for which a write waits although they lock none of its keys: an
+    /// earlier append (Rule S15), or those of a paused read (Rule S16). Returns nil if no such rule
+    /// delays the write.
+    private func transactionsAhead(of locked: LockedWrite) -> [TransactionID]? {
+        let earlier = locked.earlierAppends.last {
+            machine.age(of: $0) != nil && !transactions.ending.contains($0)
+        }
+        if let earlier {
+            reached(.appendAwaitsEarlierOne)
+            return [earlier]
+        }
+        guard !transactions.pauses.isIdle else { return nil }
+        return transactions.pauses.delay(locked.request, now: times.lastTurn)
     }
 
     private func holders(against request: LockRequest) -> [TransactionID] {

@@ -2,6 +2,7 @@ package import TenonCore
 import TenonKV
 package import TenonNodeBase
 import TenonRaft
+import TenonWire
 
 /// The leader's part in the commit protocol (Rule S10).
 extension Tablet {
@@ -32,6 +33,7 @@ extension Tablet {
         transactions.proposed = ProposedLocks()
         transactions.closing = ClosingPools()
         transactions.due = DueValues()
+        transactions.pauses = WritePauses()
         transactions.splitPause.end()
         transactions.queue.locksChanged()
         transactions.lead = term.map { term in
@@ -55,7 +57,13 @@ extension Tablet {
             switch event {
             case .voted: break
             case .declined(let header): declined.insert(header.id)
-            case .committed(let header, _), .aborted(let header):
+            case .committed(let header, let decision):
+                for other in header.participants where other.tablet != id {
+                    transactions.partners.note(other.tablet, at: decision.version)
+                }
+                transactions.ending.remove(header.id)
+                hasEnded = true
+            case .aborted(let header):
                 transactions.ending.remove(header.id)
                 hasEnded = true
             }
@@ -66,6 +74,11 @@ extension Tablet {
             reads.retryLocked()
         }
         if !declined.isEmpty { releasePrepares(of: declined, into: &output) }
+    }
+
+    /// Notes that the store has got commits that this replica has not applied itself.
+    func forgetPartners() {
+        transactions.partners = CommitPartners(unknownThrough: machine.lastVersion)
     }
 
     /// Proposes the steps that end transactions, releases waiting writes, and sends the messages of
@@ -79,6 +92,7 @@ extension Tablet {
         transactions.lead?.votes.runRound(now: now, lag: raft.roundTrips.longestLag)
         proposeSteps()
         continueSplitPause(now: now, into: &output)
+        continuePauses(now: now)
         releaseLockedWrites(into: &output)
         if transactions.lead?.votes.hasMessages == true {
             output.transactionMessages += transactions.lead?.votes.takeMessages() ?? []
@@ -142,9 +156,11 @@ extension Tablet {
 
     /// The time of the next work for transactions that no event starts; nil if there is none.
     var transactionDeadline: Instant? {
-        guard let until = transactions.splitPause.until else {
-            return transactions.lead?.votes.nextRound
+        let round = transactions.lead?.votes.nextRound
+        guard transactions.splitPause.until != nil || !transactions.pauses.isIdle else {
+            return round
         }
-        return min(until, transactions.lead?.votes.nextRound ?? until)
+        return [round, transactions.splitPause.until, transactions.pauses.nextEnd]
+            .compactMap(\.self).min()
     }
 }

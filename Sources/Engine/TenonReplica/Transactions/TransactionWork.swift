@@ -1,5 +1,6 @@
 import TenonCore
 import TenonRaft
+import TenonWire
 
 /// The part of a replica in transactions over tablets that is not in its log (Rule S10).
 struct TransactionWork {
@@ -13,11 +14,15 @@ struct TransactionWork {
     /// is proposed now finds their keys free.
     var ending = SlotTable<TransactionID, Void>()
     var splitPause = SplitPause()
+    var pauses = WritePauses()
+    /// Kept by every replica, for stale reads.
+    var partners = CommitPartners(unknownThrough: .zero)
 
     /// Whether this replica leads, and has votes, waiting writes or a pause to look after.
     var hasLeaderWork: Bool {
         guard let isIdle = lead?.votes.isIdle else { return false }
         return !isIdle || queue.needsCheck || splitPause.until != nil || !proposed.isEmpty
+            || !pauses.isIdle
     }
 }
 

@@ -55,9 +55,20 @@ extension Tablet {
 
     /// Passes a write on, or keeps it until its keys are free (Rule S10).
     func awaitLocks(_ write: ArrivingWrite, into output: inout TabletOutput) {
-        let mayWait = mayMeetLocks || Command.isPrepare(write.command)
-        guard mayWait, servesAsLeader else { return awaitSpace(write, into: &output) }
-        let locked = LockedWrite(write)
+        guard servesAsLeader else {
+            // A new leader does not know yet which appends are open.
+            guard raft.role == .leader, LockedWrite(write).request.hasAppends else {
+                return awaitSpace(write, into: &output)
+            }
+            return answer(write.waiter, .refusal(notServing), into: &output)
+        }
+        guard mayMeetLocks || Command.isPrepare(write.command) else {
+            return awaitSpace(write, into: &output)
+        }
+        var locked = LockedWrite(write)
+        if locked.request.hasAppends, !isPlanted(.appendPassesEarlierOne) {
+            locked.earlierAppends = machine.locks.appenders(beside: locked.request)
+        }
         if locked.header != nil {
             transactions.queue.noteLocker(write.waiter.principal, now: write.waiter.arrivedAt)
             transactions.lead?.votes.note(partOf: locked.seniority.id, isRefused: false)

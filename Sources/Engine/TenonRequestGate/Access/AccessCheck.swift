@@ -252,6 +252,8 @@ package final class AccessCheck {
             if operation == nil { recordFirstAuditRead(by: caller) }
             return nil
         }
+        // A cut has no data. The reads that follow it are recorded.
+        if case .cut = request.body { return nil }
         guard mode != .strict || audit.isEnabled else {
             throw Refusal(
                 .denied, "the keyspace needs the audit log: start the node without --insecure")
@@ -314,7 +316,7 @@ extension RequestBody {
     /// Whether the request reads or writes keys.
     package var isForData: Bool {
         switch self {
-        case .write, .get, .lifetime, .getMany, .scan, .watch, .backup: true
+        case .write, .get, .lifetime, .getMany, .scan, .cut, .watch, .backup: true
         case .describe, .status, .transferLeadership, .contentDigest, .compact, .direct,
             .injectFault,
             .clearFaults, .acceptClock, .accessReport, .keys, .security, .monitor:

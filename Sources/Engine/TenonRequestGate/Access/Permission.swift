@@ -27,6 +27,7 @@ enum Permission {
         case .scan(let scan):
             caller.rights.allows(.scan, from: scan.from, to: scan.to, in: keyspace)
                 ? nil : lacks(.scan)
+        case .cut(let cut): denial(of: cut, in: keyspace, caller.rights)
         case .watch(let watch): denial(of: watch, in: keyspace, caller.rights)
         case .backup(let backup):
             caller.rights.allows(
@@ -78,6 +79,18 @@ enum Permission {
         guard !safeguards.admitsAgent(caller.credential) else { return nil }
         return "gets the keys of backups only with its certificate, and after two persons have run "
             + "`tenon approval give \(GuardedAction(.backup, caller.principal.name))`"
+    }
+
+    /// A cut needs the rights of the reads that it prepares. It has no keys for a scan limit to count.
+    private static func denial(of cut: CutRequest, in keyspace: KeyspaceID, _ rights: Rights)
+        -> String?
+    {
+        guard cut.keys.allSatisfy({ rights.allows(.read, $0, in: keyspace) }) else {
+            return lacks(.read)
+        }
+        return cut.ranges.allSatisfy {
+            rights.allows(.scan, from: $0.lower, to: $0.upper, in: keyspace)
+        } ? nil : lacks(.scan)
     }
 
     /// A watch returns the same data as scans do. No scan limit could count its changes.

@@ -37,6 +37,7 @@ extension KeyspaceSafeguards {
     func coveredAction(of body: RequestBody, _ operation: Operation?) -> GuardedAction.Kind? {
         switch body {
         case .scan, .backup: return guardsExports ? .export : nil
+        case .cut(let cut): return guardsExports && !cut.ranges.isEmpty ? .export : nil
         case .watch(let watch):
             return guardsExports && watch.to != watch.from.successor ? .export : nil
         default:

@@ -214,6 +214,7 @@ extension RequestBody {
         // Reads cost as much as in the turn of their tablet (``PendingRead/cost``).
         case .getMany(let keys, _, _): extra = max(0, keys.count - 1)
         case .scan(let scan): extra = max(0, scan.limit) / 16
+        case .cut(let cut): extra = (cut.keys.count + cut.ranges.count) / 16
         case .watch: return isPlanted(.sideRequestsUnbounded) ? nil : 1
         case .backup: return isPlanted(.sideRequestsUnbounded) ? nil : 32
         default: return nil

@@ -15,7 +15,7 @@ extension RequestBody {
         case .transferLeadership, .acceptClock, .injectFault, .clearFaults, .security, .compact:
             true
         case .write, .get, .lifetime, .getMany, .scan, .describe, .status, .contentDigest, .direct,
-            .accessReport, .monitor, .watch, .backup:
+            .accessReport, .monitor, .watch, .backup, .cut:
             false
         }
     }
@@ -25,6 +25,7 @@ extension RequestBody {
         case .write: ("write", "")
         case .get, .lifetime, .getMany: ("get", "")
         case .scan: ("scan", "")
+        case .cut(let cut): (cut.keys.isEmpty ? "scan" : "get", "")
         case .watch: ("watch", "")
         case .backup: ("backup", "")
         case .describe: ("describe", "")
@@ -57,6 +58,7 @@ extension RequestBody {
         case .get(let key, _, _), .lifetime(let key, _): [key]
         case .getMany(let keys, _, _): keys
         case .scan(let scan): [scan.from]
+        case .cut(let cut): cut.keys + cut.ranges.map(\.lower)
         case .watch(let watch): [watch.from]
         case .backup(let backup): [backup.keys.lower]
         default: []

@@ -12,7 +12,7 @@ package enum RequestKind: UInt8, CaseIterable, Sendable {
         case .write(let command): self.init(command.isEmpty ? nil : .init(rawValue: command[0]))
         case .get, .lifetime: self = .get
         case .getMany: self = .getMany
-        case .scan, .watch, .backup: self = .scan
+        case .scan, .cut, .watch, .backup: self = .scan
         default: self = .control
         }
     }

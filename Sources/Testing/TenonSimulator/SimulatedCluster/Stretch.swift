@@ -116,6 +116,7 @@ extension Stretch {
         case .getMany(let keys, let at, let staleness):
             .getMany(keys: keys.map { key($0) }, at: at, staleness: staleness)
         case .scan(let scan): .scan(self.scan(scan))
+        case .cut(let cut): .cut(self.cut(cut))
         case .watch(let watch): .watch(self.watch(watch))
         case .write, .describe, .status, .accessReport, .keys, .security, .transferLeadership,
             .contentDigest, .direct, .monitor, .backup,
@@ -130,6 +131,17 @@ extension Stretch {
         scan.to = short.to.map { key($0) }
         scan.page = short.page.map { token($0) { border($0) } }
         return scan
+    }
+
+    private func cut(_ short: CutRequest) -> CutRequest {
+        var cut = short
+        cut.keys = short.keys.map { key($0) }
+        cut.ranges = short.ranges.map {
+            KeyInterval(lower: key($0.lower), upper: $0.upper.map { key($0) })
+        }
+        cut.heldPage = short.heldPage.map { token($0) { border($0) } }
+        cut.releasedPage = short.releasedPage.map { token($0) { border($0) } }
+        return cut
     }
 
     private func watch(_ short: WatchRequest) -> WatchRequest {
