@@ -78,6 +78,7 @@
             case .earlyVoteFitsAnyList, .briefBeforeUpgrade: true
             case .recoveryKeyUnguarded, .laterKeysNotWrapped, .pruningIgnoresExports: true
             case .exportCountsAtOnce, .wrappedKeysOutliveDestruction: true
+            case .backupKeepsDamagedBase, .restoredVersionsGoBack: true
             case .witnessEntriesCut, .savedDirectoryIgnored, .unrecordedSplitIgnored: true
             case .closedReplicaLosesKeys, .masterKeyUnchecked, .rewrapCheckedByOldKey: true
             case .keylessNodeRuns, .noncesUnmasked: true

@@ -512,6 +512,10 @@ package enum PlantedFault: Sendable {
     case identityMigratedFirst
     /// The agent of a backup leaves out a page, and asks no second replica (Rule B1).
     case backupSkipsPage
+    /// The agent of a backup builds on a damaged round (Rule B5).
+    case backupKeepsDamagedBase
+    /// A restore writes while the cluster's time is behind the backup (Rule B6).
+    case restoredVersionsGoBack
     /// No node is judged by its progress (Rule R8).
     case sickNodePassesForHealthy
     /// A node is judged without a comparison with its peers (Rule R8).
