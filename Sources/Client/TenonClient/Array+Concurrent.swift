@@ -15,4 +15,16 @@ extension Array where Element: Sendable {
             return results.compactMap(\.self)
         }
     }
+
+    /// Runs a call for each element like ``map(width:_:)``. The first error cancels the other calls.
+    func mapCalls<Result: Sendable>(
+        width: Int, _ call: @escaping @Sendable (Element) async throws(TenonError) -> Result
+    ) async throws(TenonError) -> [Result] {
+        if count == 1 { return [try await call(self[0])] }
+        do {
+            return try await map(width: width, call)
+        } catch {
+            throw error as? TenonError ?? .cancellation
+        }
+    }
 }

@@ -45,10 +45,11 @@ package struct AuditLog: Sendable {
     /// Returns the first records of a range. Records never change, so the read needs no version
     /// that the tablet must keep.
     private func records(_ range: ScanRange, limit: Int) async throws -> [Stored] {
-        var page = try await keyspace.readPage(range, limit: limit)
+        var page = try await keyspace.readPage(range, limit: limit, sharesInstant: false)
         // A page can be empty after many deleted records.
         while page.items.isEmpty, let next = page.next {
-            page = try await keyspace.readPage(range, limit: limit, page: next)
+            page = try await keyspace.readPage(
+                range, limit: limit, page: next, sharesInstant: false)
         }
         return try page.items.map { item in
             guard let number = AuditKeys.number(of: item.key) else {

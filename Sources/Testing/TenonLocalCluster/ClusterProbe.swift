@@ -64,7 +64,7 @@ package struct ClusterProbe: Sendable {
 
     private func finish(_ reads: inout TabletReads) async throws(TenonError) {
         while !reads.nextKeys.isEmpty {
-            _ = try await client.keyspace("default").readMany(
+            _ = try await client.keyspace("default").readEach(
                 reads.nextKeys, timeout: timeout)
             reads.nextKeysAnswered()
         }

@@ -22,8 +22,7 @@ extension Keyspace {
     /// let version = try await accounts.holdNewestVersion()
     /// for try await item in accounts.scan(at: version) { print(item.key) }
     /// ```
-    /// The call sends two requests to each tablet of the range. For a few keys, see
-    /// <doc:ReadConsistency>.
+    /// A single scan needs no such version, because it shows one instant by itself.
     ///
     /// - Parameters:
     ///   - range: The keys that you will read. Without a range, it is the whole keyspace.
@@ -33,7 +32,10 @@ extension Keyspace {
         of range: ScanRange = ScanRange(), timeout: Duration? = nil
     ) async throws -> Version {
         try Keyspace.check(from: range.from, to: range.to)
-        let deadline = client.deadline(after: timeout)
+        return try await holdNewest(of: range, client.deadline(after: timeout))
+    }
+
+    func holdNewest(of range: ScanRange, _ deadline: Instant) async throws(TenonError) -> Version {
         let newest = try await newestVersion(in: [range.keys], deadline)
         try await askAllTablets(range.hold(at: newest), deadline)
         return newest
@@ -41,15 +43,30 @@ extension Keyspace {
 
     /// Returns a version that includes each acknowledged write to the ranges; zero without ranges.
     /// Their tablets can be read at this version for a whole retention.
-    func newestVersion(in ranges: [KeyInterval], _ deadline: Instant) async throws -> Version {
+    ///
+    /// - Parameter ranges: a normal list.
+    func newestVersion(in ranges: [KeyInterval], _ deadline: Instant) async throws(TenonError)
+        -> Version
+    {
+        for range in ranges { try Keyspace.check(from: range.lower, to: range.upper) }
+        let finder = try await InstantFinder(in: self, deadline)
+        guard finder.canSearch else { return try await highestVersion(in: ranges, deadline) }
+        return try await following { () async throws(TenonError) in
+            try await finder.snapshotVersion(
+                of: CutSearch.Part.parts(of: ranges, in: try await tablets(deadline)))
+        }
+    }
+
+    /// Returns the highest version of the tablets. Each acknowledged write is at or below it.
+    private func highestVersion(in ranges: [KeyInterval], _ deadline: Instant)
+        async throws(TenonError) -> Version
+    {
         let holdsHistory = try await !canWaiveHistory(deadline)
         // Each probe returns a value. With a bound for the bytes, a tablet sends one at a time.
         let width = readBytesMax == .max ? Keyspace.tabletsAskedAtOnce : 1
-        let versions = try await ranges.map(width: width) { range in
-            try Keyspace.check(from: range.lower, to: range.upper)
+        let versions = try await ranges.mapCalls(width: width) { range async throws(TenonError) in
             var probe = ScanRequest(from: range.lower, to: range.upper, limit: 1)
             probe.holdsHistory = holdsHistory
-            // Each acknowledged write is at or below the version of its tablet.
             guard let newest = try await askAllTablets(probe, deadline).max() else {
                 throw noTablet
             }
@@ -88,6 +105,24 @@ extension Keyspace {
                 return (tablet.keys, error)
             }
         }.compactMap(\.self)
+    }
+
+    /// Renews the holds of a scan's remaining keys. A tablet that is down may return before its hold
+    /// ends, so a failure is no error, and costs at most half of the time until `deadline`.
+    func renewHistory(
+        of keys: KeyInterval, at cut: Cut, in tablets: [TabletDescriptor], _ deadline: Instant
+    ) async {
+        let patience = ClientLoop.now.halfway(to: deadline)
+        let holds = tablets.map { ($0, $0.keys.clipped(to: keys)) }.filter { !$1.isEmpty }
+            .flatMap { tablet, part in
+                cut.clipped(to: part).sections.filter { $0.version != .newest }
+                    .map {
+                        (tablet, ScanRange(from: keys.lower, to: keys.upper).hold(at: $0.version))
+                    }
+            }
+        _ = try? await holds.map(width: Keyspace.tabletsAskedAtOnce) {
+            try? await ask($0.0, $0.1, patience)
+        }
     }
 
     /// Ends this client's holds of `version`. On older nodes, they end only with their time.

@@ -6,9 +6,8 @@ internal import TenonWire
 extension Keyspace {
     /// Reads the values of many keys.
     ///
-    /// The values of one tablet come from the same version. Different tablets can answer at
-    /// different versions, unless you pass one. The client asks up to 64 tablets at the same time.
-    /// All values must fit into memory.
+    /// All values are from one instant, which includes all writes that were acknowledged before the
+    /// call. They must fit into memory.
     ///
     /// - Returns: One element for each key, in the order of `keys`; nil if a key has no value.
     /// - Throws: The same errors as ``get(_:at:staleness:timeout:)``.
@@ -31,92 +30,109 @@ extension Keyspace {
         return try await readMany(keys, at: version, staleness: staleness, timeout: timeout)
     }
 
-    /// Reads encoded keys. Callers within this package get a typed error.
+    /// Reads encoded keys at one instant (Rule S16). Callers within this package get a typed error.
     package func readMany(
         _ keys: [Bytes], at version: Version? = nil, staleness: Staleness = .none,
         timeout: Duration? = nil
     ) async throws(TenonError) -> [Response<StoredValue?>] {
-        for key in keys { try Keyspace.check(key) }
-        let deadline = client.deadline(after: timeout)
-        var found = [Response<StoredValue?>?](repeating: nil, count: keys.count)
-        var left = Array(keys.indices)
-        var bytesLeft = context?.readBytesMax ?? .max
-        // With a bound for the bytes, one tablet answers at a time, so that the bound holds.
-        let width = bytesLeft == .max ? Keyspace.tabletsAtOnce : 1
-        // If a tablet was split, the next pass reads its remaining keys from the new tablets.
-        while !left.isEmpty {
-            let groups = try await byTablet(keys, left, deadline)
-            for first in stride(from: 0, to: groups.count, by: width) {
-                let batch = Array(groups[first...].prefix(width))
-                let parts = try await Keyspace.concurrently(batch) {
-                    [bytesLeft] group async throws(TenonError) in
-                    try await readPart(
-                        group.places.map { keys[$0] }, of: group.tablet, at: version, staleness,
-                        deadline, bytesMax: bytesLeft)
-                }
-                for (place, value) in zip(batch, parts).flatMap({ zip($0.places, $1 ?? []) }) {
-                    found[place] = value
-                    if bytesLeft < .max { bytesLeft -= value.value?.bytes.count ?? 0 }
-                }
-            }
-            left.removeAll { found[$0] != nil }
+        try await read(keys, timeout: timeout) { groups, deadline async throws(TenonError) in
+            let start = ClientLoop.now
+            let found = try await read(keys, in: groups.map { ($0, version) }, staleness, deadline)
+            guard version == nil, groups.count > 1 else { return found }
+            let finder = try await InstantFinder(in: self, staleness: staleness, deadline)
+            let pieces = groups.flatMap { Keyspace.requests(of: keys, in: $0) }
+            let parts = pieces.map { CutSearch.Part($0.tablet, keys: $0.places.map { keys[$0] }) }
+            let seen = pieces.map { found[$0.places[0]].version }
+            if try await finder.confirm(parts, readAt: seen) { return found }
+            let (versions, age) = try await finder.versions(
+                of: parts, insteadOf: seen, readFrom: start)
+            if versions == seen { return found }
+            context?.claim?.releaseAll()
+            return try await read(keys, in: Array(zip(pieces, versions)), staleness, deadline)
+                .map { Response($0.value, at: $0.at, age: .oldest([$0.age, age])) }
         }
-        return found.compactMap { $0 }
     }
+
+    /// Reads encoded keys. Without a version, each tablet chooses its own.
+    package func readEach(_ keys: [Bytes], at version: Version? = nil, timeout: Duration? = nil)
+        async throws(TenonError) -> [Response<StoredValue?>]
+    {
+        try await read(keys, timeout: timeout) { groups, deadline async throws(TenonError) in
+            try await read(keys, in: groups.map { ($0, version) }, .none, deadline)
+        }
+    }
+
+    /// Keys of one tablet, as indices in the keys of a call.
+    typealias KeyGroup = (tablet: TabletDescriptor, places: [Int])
 
     /// The number of tablets that a call reads at the same time.
     private static let tabletsAtOnce = 64
 
-    /// Runs `body` for all inputs at the same time, and returns the results in the order of the
-    /// inputs. The first error cancels the other calls.
-    private static func concurrently<Input: Sendable, Output: Sendable>(
-        _ inputs: [Input], _ body: @escaping @Sendable (Input) async throws(TenonError) -> Output
-    ) async throws(TenonError) -> [Output] {
-        if inputs.count == 1 { return [try await body(inputs[0])] }
-        let result = await withTaskGroup(of: Result<(Int, Output), TenonError>.self) { group in
-            for (place, input) in inputs.enumerated() {
-                group.addTask {
-                    do throws(TenonError) {
-                        return .success((place, try await body(input)))
-                    } catch {
-                        return .failure(error)
-                    }
-                }
-            }
-            defer { group.cancelAll() }
-            var outputs: [(Int, Output)] = []
-            for await result in group {
-                switch result {
-                case .success(let output): outputs.append(output)
-                case .failure(let error): return Result<[Output], TenonError>.failure(error)
-                }
-            }
-            return .success(outputs.sorted { $0.0 < $1.0 }.map(\.1))
+    /// Runs `body` with the keys of each tablet, and again after a tablet has changed.
+    private func read(
+        _ keys: [Bytes], timeout: Duration?,
+        _ body: ([KeyGroup], Instant) async throws(TenonError) -> [Response<StoredValue?>]
+    ) async throws(TenonError) -> [Response<StoredValue?>] {
+        for key in keys { try Keyspace.check(key) }
+        guard !keys.isEmpty else { return [] }
+        let deadline = client.deadline(after: timeout)
+        return try await following { () async throws(TenonError) in
+            try await body(try await byTablet(keys, Array(keys.indices), deadline), deadline)
         }
-        return try result.get()
+    }
+
+    /// Reads each group at its version, and returns the values in the order of `keys`.
+    private func read(
+        _ keys: [Bytes], in groups: [(KeyGroup, Version?)], _ staleness: Staleness,
+        _ deadline: Instant
+    ) async throws(TenonError) -> [Response<StoredValue?>] {
+        var found = [Response<StoredValue?>?](repeating: nil, count: keys.count)
+        var bytesLeft = readBytesMax
+        // With a bound for the bytes, one tablet answers at a time, so that the bound holds.
+        let width = bytesLeft == .max ? Keyspace.tabletsAtOnce : 1
+        for first in stride(from: 0, to: groups.count, by: width) {
+            let batch = Array(groups[first...].prefix(width))
+            let parts = try await batch.mapCalls(width: width) {
+                [bytesLeft] group async throws(TenonError) in
+                try await readPart(
+                    group.0.places.map { keys[$0] }, of: group.0.tablet, at: group.1, staleness,
+                    deadline, bytesMax: bytesLeft)
+            }
+            for (place, value) in zip(batch, parts).flatMap({ zip($0.0.places, $1) }) {
+                found[place] = value
+                if bytesLeft < .max { bytesLeft -= value.value?.bytes.count ?? 0 }
+            }
+        }
+        return found.compactMap { $0 }
+    }
+
+    /// Divides a group into pieces that each fit into one request.
+    private static func requests(of keys: [Bytes], in group: KeyGroup) -> [KeyGroup] {
+        let own = group.places.map { keys[$0] }
+        var pieces: [KeyGroup] = []
+        var first = 0
+        while first < own.count {
+            let end = first + firstRequest(of: own[first...]).count
+            pieces.append((group.tablet, Array(group.places[first..<end])))
+            first = end
+        }
+        return pieces
     }
 
     /// Reads keys of one tablet at one version. If the values do not fit into one answer, further
-    /// requests read the rest at the version of the first answer. Returns nil if the tablet was
-    /// split before all values were read.
+    /// requests read the rest at the version of the first answer.
     private func readPart(
         _ keys: [Bytes], of tablet: TabletDescriptor, at version: Version?,
         _ staleness: Staleness, _ deadline: Instant, bytesMax: Int
-    ) async throws(TenonError) -> [Response<StoredValue?>]? {
+    ) async throws(TenonError) -> [Response<StoredValue?>] {
         var bytesLeft = bytesMax
         var found: [Response<StoredValue?>] = []
         while found.count < keys.count {
             let wanted = Keyspace.firstRequest(of: keys[found.count...])
             let question = RequestBody.getMany(
                 keys: wanted, at: version ?? found.first?.at.version, staleness: staleness)
-            let answer: Answer
-            do throws(TenonError) {
-                answer = try await perform(
-                    .ask(question), .part(tablet.id, tablet.generation), deadline: deadline)
-            } catch {
-                guard error.kind == .moved else { throw error }
-                return nil
-            }
+            let answer = try await perform(
+                .ask(question), .part(tablet.id, tablet.generation), deadline: deadline)
             guard case .values(let values, let point) = answer,
                 (1...wanted.count).contains(values.count)
             else { throw answer.unexpectedAnswer }
@@ -187,7 +203,7 @@ extension Keyspace {
     /// Groups keys by tablet. `wanted` and `places` are indices in `keys`.
     func byTablet(
         _ keys: [Bytes], _ wanted: [Int], _ deadline: Instant
-    ) async throws(TenonError) -> [(tablet: TabletDescriptor, places: [Int])] {
+    ) async throws(TenonError) -> [KeyGroup] {
         let tablets = try await tablets(deadline)
         guard let keyspace = tablets.first?.keyspace else { throw noTablet }
         var placesOfTablet = [[Int]](repeating: [], count: tablets.count)

@@ -1,6 +1,4 @@
 public import TenonCore
-internal import TenonDispatch
-internal import TenonWire
 
 /// A range of keys, and the direction of a scan.
 public struct ScanRange: Hashable, Sendable {
@@ -33,8 +31,8 @@ extension Keyspace {
 
     /// Reads one page of a range.
     ///
-    /// All pages of a tablet have the same version, so the tablet keeps its history for them. For a
-    /// list that a user pages through, use ``page(_:limit:after:timeout:)``.
+    /// All pages show one instant, so the first page asks each tablet of the range to keep its
+    /// history. For a list that a user pages through, use ``page(_:limit:after:timeout:)``.
     ///
     /// - Parameters:
     ///   - range: The keys and the direction.
@@ -55,51 +53,6 @@ extension Keyspace {
             range, limit: limit, at: version, staleness: staleness, page: page, timeout: timeout)
     }
 
-    /// Reads a page like ``scanPage(_:limit:at:staleness:page:timeout:)``. Callers within this
-    /// package get a typed error.
-    package func readPage(
-        _ range: ScanRange, limit: Int, at version: Version? = nil, staleness: Staleness = .none,
-        page: ScanToken? = nil, timeout: Duration? = nil
-    ) async throws(TenonError) -> ScanPage {
-        try Keyspace.check(from: range.from, to: range.to)
-        try Keyspace.check(pageLimit: limit)
-        let deadline = client.deadline(after: timeout)
-        return try await following { () async throws(TenonError) in
-            try await self.page(of: range, limit, version, staleness, page, deadline)
-        }
-    }
-
-    private func page(
-        of range: ScanRange, _ limit: Int, _ version: Version?, _ staleness: Staleness,
-        _ page: ScanToken?, _ deadline: Instant
-    ) async throws(TenonError) -> ScanPage {
-        let lineage = try await lineage(continuing: page?.origin, of: "the page token", deadline)
-        let scan = ScanRequest(
-            from: range.from, to: range.to, limit: limit, isReversed: range.isReversed, at: version,
-            staleness: staleness)
-        let step: ScanStep
-        do throws(CallError) {
-            step = try ScanStep(of: scan, at: page?.place, in: lineage.tablets)
-        } catch {
-            throw TenonError(error)
-        }
-        let answer = try await perform(
-            .ask(.scan(step.request)), .part(step.tablet.id, step.tablet.generation),
-            deadline: deadline)
-        guard case .page(let items, let next, let point) = answer else {
-            throw answer.unexpectedAnswer
-        }
-        var place = step.place(after: next)
-        // Below logic version 4, no tablets merge, and a border keeps its first form (Rule U1).
-        if lineage.stamp == nil, next == nil, place != nil {
-            place = (range.isReversed ? step.request.from : step.request.to).map(ScanPlace.border)
-        }
-        return ScanPage(
-            items: items.map { Item(key: $0.key, value: $0.value) },
-            next: place.map { ScanToken($0, origin: lineage.stamp) },
-            at: Point(point), age: point.age)
-    }
-
     /// Reads all keys with a prefix, in order.
     ///
     /// ```swift
@@ -107,7 +60,8 @@ extension Keyspace {
     ///     print(item.key, item.value.text ?? "")
     /// }
     /// ```
-    /// The scan requests one page after the other, so a large range needs little memory.
+    /// The scan shows one instant, which includes all writes that were acknowledged before it
+    /// began. It requests one page after the other, so a large range needs little memory.
     ///
     /// - Parameters:
     ///   - prefix: The prefix of the keys.

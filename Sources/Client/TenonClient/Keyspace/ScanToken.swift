@@ -9,22 +9,41 @@ internal import TenonWire
 /// ```
 /// kind 1, border of a tablet: key            forward: continue at the key; reversed: below it
 /// kind 2, within a tablet: tablet 8 · token  the node's token contains the key and the version
+/// kind 3, over tablets: held at 8 · cut · a place of kind 2
 /// ```
 public struct ScanToken: Hashable, Sendable {
+    /// The versions of a scan's remaining keys (Rule S16).
+    struct Instant: Hashable, Sendable {
+        var cut: Cut
+        /// The cluster's time at which the later tablets were last told to keep their history. Nil
+        /// if the place alone names the version.
+        var heldAt: Timestamp?
+
+        /// Returns the part that the token for the keys `rest` must carry.
+        func carried(for rest: KeyInterval) -> Instant? {
+            heldAt.map { Instant(cut: cut.clipped(to: rest), heldAt: $0) }
+        }
+    }
+
     let place: ScanPlace
     /// Nil if unknown.
     let origin: TokenOrigin?
+    let instant: Instant?
 
-    init(_ place: ScanPlace, origin: TokenOrigin? = nil) {
+    init(_ place: ScanPlace, origin: TokenOrigin? = nil, instant: Instant? = nil) {
         self.place = place
         self.origin = origin
+        self.instant = instant
     }
 
-    /// The longest token, in bytes: that of a node, with the fields before it.
-    package static let bytesMax = ScanRequest.pageTokenBytesMax + 64
+    /// The longest token, in bytes: that of a node, with the fields before it. A cut can have one
+    /// further section, for the tablets that did not answer.
+    package static let bytesMax =
+        ScanRequest.pageTokenBytesMax + Cut.bytesMax + Limits.keyBytesMax + 128
 
     private static let borderKind: UInt8 = 1
     private static let withinKind: UInt8 = 2
+    private static let instantKind: UInt8 = 3
 
     /// Restores a token from its ``bytes``.
     ///
@@ -37,7 +56,14 @@ public struct ScanToken: Hashable, Sendable {
             guard bytes.count <= Self.bytesMax else { throw DecodingError.malformed("length") }
             var reader = ByteReader(bytes)
             let origin = try TokenOrigin.decode(from: &reader)
-            self.init(try ScanToken.place(from: &reader), origin: origin)
+            var kind = try reader.uint8()
+            var instant: Instant?
+            if kind == Self.instantKind {
+                let heldAt = try reader.identifier(Timestamp.self)
+                instant = Instant(cut: try Cut(from: &reader), heldAt: heldAt)
+                kind = try reader.uint8()
+            }
+            self.init(try Self.place(of: kind, from: &reader), origin: origin, instant: instant)
         } catch {
             throw TenonError(
                 .invalid, .notApplied,
@@ -49,6 +75,11 @@ public struct ScanToken: Hashable, Sendable {
     public var bytes: Bytes {
         var writer = ByteWriter(capacity: 32)
         TokenOrigin.encode(origin, to: &writer)
+        if let instant, let heldAt = instant.heldAt {
+            writer.uint8(ScanToken.instantKind)
+            writer.identifier(heldAt)
+            instant.cut.encode(to: &writer)
+        }
         switch place {
         case .border(let key):
             writer.uint8(ScanToken.borderKind)
@@ -61,8 +92,9 @@ public struct ScanToken: Hashable, Sendable {
         return Bytes(writer.take())
     }
 
-    private static func place(from reader: inout ByteReader) throws(DecodingError) -> ScanPlace {
-        let kind = try reader.uint8()
+    private static func place(of kind: UInt8, from reader: inout ByteReader) throws(DecodingError)
+        -> ScanPlace
+    {
         switch kind {
         case borderKind: return .border(reader.rest())
         case withinKind:

@@ -89,7 +89,8 @@ extension Keyspace {
     /// let first = try await accounts.page(ScanRange(prefix: "entry/"), limit: 20)
     /// let second = try await accounts.page(ScanRange(prefix: "entry/"), limit: 20, after: first.next)
     /// ```
-    /// Each page has the newest values. A key that exists all the time is on exactly one page.
+    /// Each page has the newest values, of one instant. A key that exists all the time is on exactly
+    /// one page.
     ///
     /// - Parameters:
     ///   - range: The keys and the direction.
@@ -109,30 +110,11 @@ extension Keyspace {
         _ range: ScanRange, limit: Int, after cursor: PageCursor?, at version: Version?,
         timeout: Duration?
     ) async throws(TenonError) -> KeyPage {
-        let scanned = try await items(
-            in: try KeyPage.rest(of: range, limit: limit, after: cursor),
+        let scanned = try await firstItems(
+            of: try KeyPage.rest(of: range, limit: limit, after: cursor),
             limit: limit + KeyPage.extraKeys, at: version, client.deadline(after: timeout)
         ) { $0.key == cursor?.key ? 0 : $0.byteCount }
-        return KeyPage(scanned, limit: limit, after: cursor, bytesMax: readBytesMax)
-    }
-
-    /// Reads the first keys of a range, without a hold on its history.
-    ///
-    /// - Parameter weight: the part of ``readBytesMax`` that an item uses up.
-    func items(
-        in range: ScanRange, limit: Int, at version: Version?, _ deadline: Instant,
-        weight: (Item) -> Int = { _ in 0 }
-    ) async throws(TenonError) -> [Item] {
-        try Keyspace.check(scanLimit: limit)
-        var pages = try await UnheldPages(of: range, at: version, in: self, deadline)
-        var (items, bytes) = ([Item](), 0)
-        while items.count < limit, bytes < readBytesMax,
-            let page = try await pages.next(limit: min(limit - items.count, Keyspace.pageLimit))
-        {
-            items += page.items
-            bytes += page.items.reduce(0) { $0 + weight($1) }
-        }
-        return items
+        return KeyPage(scanned.items, limit: limit, after: cursor, bytesMax: readBytesMax)
     }
 
     static func check(scanLimit limit: Int) throws(TenonError) {

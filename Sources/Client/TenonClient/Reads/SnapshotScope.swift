@@ -22,8 +22,9 @@ public struct SnapshotScope: ReadScope {
     /// All items must fit into memory. For more, pass ``version`` to a scan of the keyspace.
     public func scan(_ range: ScanRange = ScanRange(), limit: Int? = nil) async throws -> [Item] {
         guard ranges.gaps(in: range.keys).isEmpty else { throw Self.outside }
-        return try await keyspace.items(
-            in: range, limit: limit ?? .max, at: version, keyspace.client.deadline(after: timeout))
+        return try await keyspace.firstItems(
+            of: range, limit: limit ?? .max, at: version, keyspace.client.deadline(after: timeout)
+        ).items
     }
 
     private static let outside = TenonError(
@@ -44,7 +45,7 @@ extension Keyspace {
     ///
     /// - Parameters:
     ///   - prefixes: The prefixes or tables that the closure may read; by default all keys. The call
-    ///     asks each of their tablets once.
+    ///     asks each of their tablets.
     ///   - timeout: The longest time for each read; nil means ``TenonClient/Configuration/timeout``.
     ///   - body: The reads.
     /// - Throws: The errors of `body`, and of ``get(_:at:staleness:timeout:)``.
@@ -62,11 +63,7 @@ extension Keyspace {
     package func snapshotVersion(of ranges: [KeyInterval], timeout: Duration?)
         async throws(TenonError) -> Version
     {
-        do {
-            let ranges = try Keyspace.normalList(of: ranges)
-            return try await newestVersion(in: ranges, client.deadline(after: timeout))
-        } catch {
-            throw error as? TenonError ?? .cancellation
-        }
+        let ranges = try Keyspace.normalList(of: ranges)
+        return try await newestVersion(in: ranges, client.deadline(after: timeout))
     }
 }

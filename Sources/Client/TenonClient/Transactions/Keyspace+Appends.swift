@@ -1,5 +1,6 @@
 internal import TenonCore
 internal import TenonDispatch
+internal import TenonWire
 
 /// The client's part in appends (Rule S15).
 extension Keyspace {
@@ -26,13 +27,17 @@ extension Keyspace {
     /// Waits until the tablets of the appends have applied their commit.
     ///
     /// The version of the commit can come from the faster clock of another tablet. Until then, a
-    /// later append could get a lower version, and so lie before these appends.
+    /// later append could get a lower version, and so lie before these appends. From logic version
+    /// 7 on, the tablet lets the later append wait instead.
     func awaitAppends(among steps: [Operation], _ deadline: Instant) async throws(TenonError) {
+        guard client.loop.directory.map({ $0.logic.inForce < .safeDefaults }) ?? true else {
+            return
+        }
         let keys = Dictionary(steps.compactMap(\.appendedKey).map { ($0.prefix, $0.template) }) {
             first, _ in first
         }
         do {
-            _ = try await readMany(keys.values.sorted(), timeout: deadline.timeLeft)
+            _ = try await readEach(keys.values.sorted(), timeout: deadline.timeLeft)
         } catch {
             throw error.withUnknownOutcome
         }

@@ -32,7 +32,7 @@ public final class TransactionScope: ReadScope {
             do {
                 return try state.withLock { try step(&$0) }
             } catch let unread as TransactionView.Unread {
-                let found = try await keyspace.readMany(
+                let found = try await keyspace.readEach(
                     unread.keys, at: version, timeout: deadline.timeLeft)
                 state.withLock { view in
                     for (key, response) in zip(unread.keys, found) {
@@ -72,7 +72,8 @@ public final class TransactionScope: ReadScope {
     public func scan(_ range: ScanRange = ScanRange(), limit: Int? = nil) async throws -> [Item] {
         let limit = limit ?? .max
         try Keyspace.check(scanLimit: limit)
-        var pages = try await UnheldPages(of: range, at: version, in: keyspace, deadline)
+        var pages = try await UnheldPages(
+            of: range, at: version.map(Cut.init(at:)), in: keyspace, deadline)
         var items: [Item] = []
         var pageLimit = min(limit, Keyspace.pageLimit)
         while items.count < limit, let page = try await pages.next(limit: pageLimit) {

@@ -96,7 +96,7 @@ package struct ClusterRows: RowStore {
     func read(_ keys: [Bytes], at version: Timestamp?) async throws
         -> (values: [StoredValue?], version: Timestamp)
     {
-        let answers = try await patiently { try await keyspace.readMany(keys, at: version) }
+        let answers = try await patiently { try await keyspace.readEach(keys, at: version) }
         return (answers.map(\.value), answers[0].version)
     }
 
@@ -105,7 +105,8 @@ package struct ClusterRows: RowStore {
         repeat {
             let page = try await patiently { [token] in
                 try await keyspace.readPage(
-                    ScanRange(from: from, to: to), limit: limit, at: version, page: token)
+                    ScanRange(from: from, to: to), limit: limit, at: version, page: token,
+                    sharesInstant: false)
             }
             token = page.next
             guard let last = page.items.last else { continue }

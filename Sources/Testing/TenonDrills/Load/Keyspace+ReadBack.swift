@@ -13,7 +13,7 @@ extension Keyspace {
         var contents: [Bytes: StoredValue?] = [:]
         for start in stride(from: 0, to: keys.count, by: Keyspace.keysOfReadMax) {
             let part = Array(keys[start..<min(start + Keyspace.keysOfReadMax, keys.count)])
-            let values = try await readMany(part, timeout: Keyspace.readBackTimeout).map(\.value)
+            let values = try await readEach(part, timeout: Keyspace.readBackTimeout).map(\.value)
             for (key, value) in zip(part, values) { contents[key] = .some(value) }
         }
         return contents

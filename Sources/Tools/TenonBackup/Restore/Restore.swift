@@ -264,9 +264,9 @@ package struct Restore {
                     "the backup is of this cluster: restore into a new cluster, or give --keyspace "
                         + "NAME --into NEW-NAME")
             }
-            var items = client.keyspace(existing.name).forRestore.scan(pageLimit: 1)
-                .makeAsyncIterator()
-            guard try await items.next() != nil else { continue }
+            let first = try await client.keyspace(existing.name).forRestore
+                .firstItems(of: ScanRange(), limit: 1)
+            guard !first.items.isEmpty else { continue }
             guard options.resumes, try await planned?.loader.compare().hasForeignData == false
             else {
                 throw BackupError(

@@ -67,7 +67,9 @@ struct BenchRoom: Sendable {
         let mark = Bytes(prefix.array + name.utf8)
         let room = BenchRoom(prefix: prefix, keyspace: keyspace, mark: mark)
         guard try await keyspace.read(mark).value == nil else { return room }
-        for try await item in keyspace.scan(ScanRange(prefix: prefix), pageLimit: 1) {
+        if let item = try await keyspace.firstItems(of: ScanRange(prefix: prefix), limit: 1).items
+            .first
+        {
             throw InputError(
                 "--keep-keys needs a prefix without keys, but \(item.key) exists: choose another "
                     + "--key-prefix or --keyspace, or omit --keep-keys")

@@ -173,9 +173,9 @@ struct BenchWorker {
     }
 
     private mutating func scan(_ place: UInt64) async throws(TenonError) {
-        let page = try await keyspace.readPage(
-            ScanRange(from: plan.keys.key(place)), limit: BenchWorker.scanLimit)
+        let page = try await keyspace.firstItems(
+            of: ScanRange(from: plan.keys.key(place)), limit: BenchWorker.scanLimit)
         // Key 0 is the smallest key, so a scan from there finds at least one key.
-        if page.items.isEmpty, page.next == nil, place == 0 { result.mismatches += 1 }
+        if page.items.isEmpty, place == 0 { result.mismatches += 1 }
     }
 }

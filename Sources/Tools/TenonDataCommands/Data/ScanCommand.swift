@@ -153,11 +153,17 @@ struct ScanCommand: AsyncParsableCommand {
         _ keyspace: Keyspace, _ range: ScanRange,
         _ body: (ArraySlice<Item>, ScanPage) async throws -> Void
     ) async throws -> Int {
+        // A short scan needs only the tablets that it reaches.
+        if keysMax <= Keyspace.pageLimit {
+            let (items, point, age) = try await keyspace.firstItems(
+                of: range, limit: keysMax, at: at?.version, staleness: self.age.staleness)
+            guard let point else { return 0 }
+            try await body(items[...], ScanPage(items: items, next: nil, at: point, age: age))
+            if !json || count { StaleOptions.note(age, at: point) }
+            return items.count
+        }
         var visited = 0
-        let pages = keyspace.scan(
-            range, pageLimit: min(keysMax, Keyspace.pageLimit), at: at?.version,
-            staleness: age.staleness
-        ).pages
+        let pages = keyspace.scan(range, at: at?.version, staleness: age.staleness).pages
         var oldest: (age: ReadAge, at: Point)?
         for try await page in pages {
             let items = page.items.prefix(keysMax - visited)

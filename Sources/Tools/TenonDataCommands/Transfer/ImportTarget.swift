@@ -105,7 +105,7 @@ struct ImportTarget: Sendable {
     }
 
     private func values(of records: [Record]) async throws(TenonError) -> [StoredValue?] {
-        try await keyspace.readMany(records.map(\.key)).map(\.value)
+        try await keyspace.readEach(records.map(\.key)).map(\.value)
     }
 
     private static func refusal(of record: Record) -> TenonError {
