@@ -99,6 +99,35 @@ struct LedgerDrillTests {
         }
     }
 
+    @Test func `a running consumer stops when its keyspace gets a default lifetime`() async throws {
+        try await TestCluster.with(nodes: 1) { cluster in
+            try await withLedger(cluster) { ledger in
+                let transfer = Transfer(id: "t", payer: "a", payee: "b", cents: 1)
+                try await ledger.keys.transaction { try $0.enqueue(transfer, in: Ledger.outbox) }
+                let error = await #expect(throws: TenonError.self) {
+                    try await ledger.publish { _ in
+                        try await cluster.succeed("keyspace", "lifetime", "default", "1h")
+                    }
+                }
+                #expect(error?.message.contains("default lifetime") == true)
+            }
+        }
+    }
+
+    @Test func `the first write of a table needs no right to export`() async throws {
+        try await TestCluster.with(nodes: 1) { cluster in
+            try await cluster.succeed(
+                "access", "role", "create", "clerk", "--allow", "default read,write,scan")
+            try await withLedger(cluster.client("carol", roles: "clerk")) { ledger in
+                try await ledger.open(.init(id: "a", customer: "c", iban: "i"))
+                let twin = await #expect(throws: TenonError.self) {
+                    try await ledger.open(.init(id: "b", customer: "c", iban: "i"))
+                }
+                #expect(twin?.kind == .notUnique)
+            }
+        }
+    }
+
     private func countReports(of ledger: Ledger) async throws {
         try await ledger.keys.consume(Ledger.outbox, workers: 4, lease: .seconds(5)) { job in
             try await ledger.keys.transaction { tx in

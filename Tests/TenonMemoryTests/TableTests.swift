@@ -198,6 +198,19 @@ import Testing
         }
     }
 
+    @Test func `a search runs again if the first write overtakes it`() async throws {
+        try await withKeys { keys in
+            var runs = 0
+            let found = try await keys.transaction { tx in
+                runs += 1
+                _ = try await tx.get(TupleKey("card", 2))
+                if runs == 1 { try await put(Card(id: 1, owner: "a"), into: indexed, keys) }
+                return try await tx.find(in: indexed, where: \.owner, is: "a")
+            }
+            #expect(found.map(\.id) == [1])
+        }
+    }
+
     @Test func `an indexed value must be stored`() async throws {
         struct Note: Codable {
             enum CodingKeys: CodingKey { case id }

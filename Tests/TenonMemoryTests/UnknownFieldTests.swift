@@ -60,7 +60,9 @@ import Testing
             card.parts?.append(Part(name: "c"))
         }
         #expect(grown == #"{"id":1,"parts":[{"name":"a"},{"name":"b","vip":true},{"name":"c"}]}"#)
-        #expect(try await json(stored, in: cards) { (card: inout Card) in card.parts?[1].name = "c" } == nil)
+        #expect(
+            try await json(stored, in: cards) { (card: inout Card) in card.parts?[1].name = "c" }
+                == nil)
     }
 
     @Test func `other arrays and sets change freely`() async throws {

@@ -56,13 +56,24 @@ extension ReadScope {
     /// Returns the schema of a table. Without a stored one, returns the schema of its first write.
     func schema<ID, Record>(of table: TenonTable<ID, Record>) async throws -> TableSchema {
         if let stored = try await get(table.schemaKey, as: TableSchema.self) { return stored }
-        guard try await scan(table.records, limit: 1).isEmpty else {
+        if !table.indexes.isEmpty, try await hasKey(in: table.records) {
             // The records are imported, unless another task of the closure has just written them.
             return try await get(table.schemaKey, as: TableSchema.self) ?? TableSchema()
         }
         var schema = TableSchema()
         schema.add(missingFrom: table, isReady: true)
         return schema
+    }
+
+    /// Whether a range has a key. A transaction peeks, because its scans need the right `export`.
+    private func hasKey(in range: ScanRange) async throws -> Bool {
+        guard let tx = self as? TransactionScope else {
+            return try await !scan(range, limit: 1).isEmpty
+        }
+        guard let key = try await tx.peek(at: range) else { return false }
+        // With this second read, the closure runs again if the key came together with a schema.
+        _ = try await get(key)
+        return true
     }
 
     /// Reads the records of entries. Skips an entry whose record was changed outside of the table.

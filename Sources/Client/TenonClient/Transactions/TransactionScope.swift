@@ -87,6 +87,14 @@ public final class TransactionScope: ReadScope {
         return items
     }
 
+    /// Returns the first stored key of a range. A change of the range causes no new run.
+    func peek(at range: ScanRange) async throws -> Bytes? {
+        try await keyspace.page(
+            range, limit: 1, after: nil, at: version, timeout: deadline.timeLeft
+        )
+        .items.first?.key
+    }
+
     /// Reads the keys with a prefix, like ``scan(_:limit:)``.
     public func scan(prefix: some BytesConvertible, isReversed: Bool = false, limit: Int? = nil)
         async throws -> [Item]
