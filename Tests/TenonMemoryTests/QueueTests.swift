@@ -88,6 +88,17 @@ import Testing
         }
     }
 
+    @Test func `all failed jobs are listed, unless the call has a limit`() async throws {
+        try await withKeys { keys in
+            let count = Keyspace.pageLimit + 1
+            try await keys.putMany(
+                (0..<count).map { (key: TupleKey(queue.name, "failed", $0, "why"), value: "\($0)") }
+            )
+            #expect(try await keys.failedJobs(of: queue).count == count)
+            #expect(try await keys.failedJobs(of: queue, limit: 2).map(\.json) == ["0", "1"])
+        }
+    }
+
     @Test func `a job goes to another worker when its lease ends`() async throws {
         try await withMemoryTenon { tenon, cluster in
             let keys = tenon.keyspace("default")

@@ -39,9 +39,6 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
     // MARK: Reading
 
     func run(workers: Int) async throws {
-        try await enduringOutages {
-            try await keyspace.requireLastingValues(keyspace.client.deadline(after: nil))
-        }
         try await withThrowingTaskGroup(of: (key: Bytes, claim: Claim).self) { group in
             var (batch, running, hasRivals) = ([Item](), Set<Bytes>(), false)
             var source = Source(rest: queue.waiting, limit: max(Self.batchMin, 2 * workers))
@@ -102,6 +99,8 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
     }
 
     private func look(_ source: inout Source, without running: Set<Bytes>) async throws -> [Item] {
+        // A claim writes the message again, so it would get a default TTL that was set meanwhile.
+        try await keyspace.requireLastingValues(keyspace.client.deadline(after: nil))
         let waiting = try await keyspace.page(source.rest, limit: source.limit).items
         if let first = waiting.first { source.rest.from = first.key }
         var due: [Item] = []

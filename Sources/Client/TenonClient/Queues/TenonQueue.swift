@@ -152,14 +152,19 @@ extension Keyspace {
         try await consumer.run(workers: workers)
     }
 
-    /// Returns the oldest failed messages of a queue.
-    public func failedJobs<Message>(of queue: TenonQueue<Message>, limit: Int = 100) async throws
+    /// Returns the failed messages of a queue, the oldest first. Without `limit`, returns all.
+    public func failedJobs<Message>(of queue: TenonQueue<Message>, limit: Int = .max) async throws
         -> [TenonQueue<Message>.FailedJob]
     {
-        try await page(queue.failed, limit: limit).items.map { item in
+        try Keyspace.check(scanLimit: limit)
+        var jobs: [TenonQueue<Message>.FailedJob] = []
+        for try await item in scan(queue.failed, pageLimit: min(limit, Self.pageLimit)).prefix(
+            limit)
+        {
             let (stamp, reason) = try queue.keys.failure(in: item.key)
-            return .init(key: item.key, json: item.value.bytes, reason: reason, stamp: stamp)
+            jobs.append(.init(key: item.key, json: item.value.bytes, reason: reason, stamp: stamp))
         }
+        return jobs
     }
 
     /// Gives a failed message all its attempts again. It keeps its ID, because a failed attempt may

@@ -129,7 +129,14 @@ extension Keyspace {
 
     // MARK: History
 
-    /// Returns the values that a key had within the keyspace's retention, the oldest first.
+    /// Returns all values that a key had within the keyspace's retention, the oldest first.
+    public func history(of key: some BytesConvertible, timeout: Duration? = nil) async throws
+        -> [PastValue]
+    {
+        try await history(of: key, limit: .max, timeout: timeout)
+    }
+
+    /// Returns the last values of ``history(of:timeout:)``.
     ///
     /// - Parameters:
     ///   - key: The key.
