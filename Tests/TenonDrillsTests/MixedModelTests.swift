@@ -79,6 +79,18 @@ struct MixedModelTests {
         #expect(problems == [])
     }
 
+    @Test mutating func `a scan shows all of a transfer, or nothing`() {
+        history.writes.append(
+            .init(
+                steps: [.add(-1, to: "a"), .add(1, to: "b")], outcome: .applied(at(70)),
+                ticks: 7...9))
+        report(70, put("a", "-6"), put("b", "6"))
+        scan([item("a", "-6", 70)], [item("b", "6", 70)], at: 75)
+        #expect(problems == [])
+        history.reads[0].pages[0] = (at(60), [item("a", "-5")])
+        #expect(problems == ["a scan shows a part of a write"])
+    }
+
     @Test mutating func `a write happens as its outcome says`() {
         history.writes[0].outcome = .unknown
         #expect(problems == [])

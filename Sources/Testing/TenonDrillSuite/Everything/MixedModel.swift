@@ -11,6 +11,7 @@ import TenonCore
 /// 2. Each change in the map must have a cause: one write, one range deletion, or a due lifetime.
 /// 3. Each read, the second watch and each restored copy must agree with the map.
 /// 4. No call may take effect before a change that was known when the call began.
+/// 5. No scan may show a part of a write.
 struct MixedModel {
     /// The wrong answers, as sentences.
     private(set) var violations: [String] = []
@@ -32,6 +33,7 @@ struct MixedModel {
         let unknown = history.deletions.filter { $0.versions == nil }
         for key in keys { checkCauses(of: key, unknown: unknown) }
         for read in history.reads { check(read) }
+        checkInstants(in: history)
         for copy in history.copies { check(copy) }
     }
 
@@ -281,6 +283,22 @@ struct MixedModel {
         guard line.isOutdated(version, at: read.ticks.lowerBound) else { return }
         stale += 1
         report("a read is stale", key, at: version)
+    }
+
+    private mutating func checkInstants(in history: MixedHistory) {
+        let commits = history.writes.compactMap { write in
+            write.version.map { (version: $0, keys: effects(of: write, at: $0).map(\.key)) }
+        }
+        for read in history.reads where read.pages.count > 1 {
+            let items = read.pages.flatMap(\.items).map { ($0.key, $0.value.version) }
+            let shown = Dictionary(items) { first, _ in first }
+            for (version, keys) in commits where keys.count > 1 {
+                guard let old = keys.first(where: { shown[$0] ?? .newest < version }),
+                    keys.contains(where: { shown[$0] ?? .zero >= version })
+                else { continue }
+                report("a scan shows a part of a write", old, at: version)
+            }
+        }
     }
 
     private mutating func check(_ copy: MixedHistory.Copy) {
