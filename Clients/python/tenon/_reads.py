@@ -54,6 +54,12 @@ class Calls:
 
     def scan(self, keys: Range, limit: int | None, reverse: bool) -> Iterator[Item]:
         """Reads a range. The token of each page carries the instant of the first page."""
+        if limit is not None and 0 < limit <= PAGE_ITEMS:
+            # A page needs only the tablets that it reaches, but large values can end it early.
+            first = self.page(keys, limit, None, reverse)
+            if first.next is None or len(first.items) == limit:
+                yield from first.items
+                return
         token: Json = {}
         while limit != 0 and keys.start != keys.end:
             options = {"op": "scan", "limit": min(limit or PAGE_ITEMS, PAGE_ITEMS), "reverse": reverse}

@@ -52,6 +52,11 @@ record Calls(Transport transport, String keyspace, long timeout, Long deadline, 
 
   /** Reads a range. The token of each page carries the instant of the first page. */
   List<Item> scan(Range keys, int limit, boolean reverse) {
+    if (limit > 0 && limit <= PAGE_ITEMS) {
+      // A page needs only the tablets that it reaches, but large values can end it early.
+      Page first = page(keys, limit, null, reverse);
+      if (first.next() == null || first.items().size() == limit) return first.items();
+    }
     List<Item> items = new ArrayList<>();
     for (String token = null; items.size() != limit && !keys.from().equals(keys.to()); ) {
       Json request = keys.json().with("op", "scan").with("limit", Math.min(limit - items.size(), PAGE_ITEMS));
