@@ -116,8 +116,10 @@ class Career:
         if len(self.nodes) == 1 and "give a new --to" in done.stderr:
             del self.targets[slot]
             return self.back_up(*options)
-        assert done.returncode == 0, done.stderr
+        assert done.stdout, done.stderr
         report = json.loads(done.stdout.splitlines()[-1])
+        assert report["complete"] and "is damaged" not in done.stderr, done.stderr
+        assert done.returncode == (0 if report["keysStored"] else 1), done.stderr
         content = {each: self.bank.rows(name) for name, each in self.live.items()}
         backup.rounds.append(Round(report["version"], content, report["keysStored"]))
         self.backups += [] if backup in self.backups else [backup]

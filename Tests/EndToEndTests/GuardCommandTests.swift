@@ -13,14 +13,19 @@ struct GuardCommandTests {
             let named = [
                 "--endpoints", cluster.endpoint(of: "n1"), "--certs", cluster.certificates,
             ]
+            let blindPrune = prune + ["--without-cluster"]
             func expectRefusals(_ reason: String) async throws {
                 // Without the cluster, the command knows only the safeguards of the last round.
-                for command in [prune + named, run + named + ["--keep", "1ms"], prune] {
+                for command in [prune + named, run + named + ["--keep", "1ms"], blindPrune] {
                     #expect(try await Binary.run(command).errors.contains(reason), "\(command)")
                 }
             }
             for _ in 1...3 { #expect(try await Binary.run(run + named).exitCode == 0) }
             try await cluster.succeed("keyspace", "hold", "default", "case")
+            // No round has this hold yet.
+            #expect(try await Binary.run(prune).errors.contains("--without-cluster"))
+            let blind = try await Binary.run(blindPrune + ["--dry-run"])
+            #expect(blind.output == "would remove 1 of 3 rounds\n")
             try await expectRefusals("legal hold")
             try await cluster.succeed("keyspace", "release", "default", "case")
             let bob = try await cluster.client("bob", roles: "auditor")

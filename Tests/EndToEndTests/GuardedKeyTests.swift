@@ -38,7 +38,9 @@ struct GuardedKeyTests {
             #expect(
                 try await person.succeed("approval", "give", "backup", "agent").contains(answer))
         }
-        try await agent.succeed("backup", "run", "--to", backup, "--once")
+        // The round is copied, but is no success before the export.
+        let copied = try await agent.tenon("backup", "run", "--to", backup, "--once")
+        #expect(copied.exitCode == 1 && copied.output.contains("needs a stored key"), "\(copied)")
     }
 
     private func export(_ admin: TestCluster, _ bob: TestCluster) async throws {

@@ -63,6 +63,7 @@ struct KeyEvidenceTests {
         try await admin.succeed("keyspace", "destroy", "cards", "--yes", "--out", certificate)
         try await admin.succeed("put", "a", String(repeating: canary, count: 800))
         try await admin.succeed("keyspace", "compact", "default")
+        try await admin.succeed("key", "export", "--out", folder + "/canary.keys")
         try await admin.succeed("backup", "run", "--to", backup, "--once")
         let found = try await admin.tenon(
             "purge", "verify", certificate, "--canary", canary + canary, "--data", backup,

@@ -152,6 +152,50 @@ import Testing
         #expect(await recordedDamage?.contains(name) == true && rounds > 1)
     }
 
+    @Test mutating func `a single backup reads all files that it needs`() async throws {
+        settings.fileBytes = 1
+        var agent = try await agent()
+        for _ in 0..<120 { try await round(&agent) }
+        try await target.set(firstValues(), to: "other content")
+        (settings.isOnce, settings.every) = (true, .zero)
+        #expect(try await !restart().isWhole)
+    }
+
+    @Test func `no round is added behind a damaged or foreign label`() async throws {
+        var agent = try await agent()
+        try await round(&agent)
+        let own = try #require(await target.files[BackupLabel.name])
+        try await BackupLabel(name: "other", cluster: .none).write(to: target)
+        await #expect(throws: BackupError.self) { try await round(&agent) }
+        try await target.set(BackupLabel.name, to: "other content")
+        await #expect(throws: BackupError.self) { try await round(&agent) }
+        #expect(await target.list(Manifest.folder).count == 1)
+        try await target.set(BackupLabel.name, to: own)
+        try await requireRestore(of: round(&agent))
+    }
+
+    /// Whether a new agent's second round can be restored after the loss of the first values.
+    private func outlastsLoss() async throws -> Bool {
+        try await restart()
+        try await target.remove(firstValues())
+        try await restart()
+        return try await restart().isComplete
+    }
+
+    @Test func `a full backup follows the loss of a file`() async throws {
+        #expect(try await outlastsLoss())
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `the planted fault of the full backup is found`() async {
+            await #expect(processExitsWith: .success) {
+                unsafe plantedFault = .backupKeepsDamagedBase
+                let isRestorable = try await FileCheckTests().outlastsLoss()
+                precondition(!isRestorable, "the fault has no effect")
+            }
+        }
+    #endif
+
     @Test mutating func `verify notices a lost round before a full backup, and a lost end`()
         async throws
     {

@@ -117,6 +117,21 @@ import Testing
         #expect(try await restores(round().through))
     }
 
+    @Test func `a running agent mends damaged wrapped keys after its next survey`() async throws {
+        await cluster.setRecipient(key.recipient, generation: 1)
+        var settings = BackupAgent.Settings()
+        (settings.every, settings.bytesPerSecond, settings.roundsPerSurvey) = (.seconds(600), 0, 3)
+        var agent = try await BackupAgent(from: cluster, to: target, settings)
+        var last = Timestamp.zero
+        for number in 1...5 {
+            try await cluster.write(3)
+            last = try await agent.runRound().through
+            guard number == 2 else { continue }
+            for name in await target.list("keys") { try await target.set(name, to: "damaged") }
+        }
+        #expect(try await restores(last))
+    }
+
     @Test("pruning waits while an export opens only older rounds")
     func prune() async throws {
         let old = StoredKeys(exported: await cluster.exportKeys())

@@ -20,6 +20,8 @@ package struct BackupAgent {
     private var check: FileCheck
     private let settings: Settings
     private var catalog: Catalog
+    /// The label as the agent has found or written it.
+    private var label: BackupLabel?
     /// Whether a failed write may have left a manifest that the catalog lacks.
     private var isCatalogInDoubt = false
     private var record: BackupRecord
@@ -53,9 +55,11 @@ package struct BackupAgent {
         record.completeThrough = catalog.windows().last?.upperBound ?? .zero
         if let newest = catalog.manifests.last { noteProgress(at: newest, in: directory) }
         directoryVersion = try await source.send(.begin(record))
-        guard catalog.label == nil else { return }
+        label = catalog.label
+        guard label == nil else { return }
         do {
             try await BackupLabel(name: name, cluster: directory.cluster).write(to: target)
+            label = try await BackupLabel.read(from: target)
         } catch {
             // Otherwise, the record of a mistyped target would block the corrected command.
             try await end()
@@ -173,6 +177,7 @@ package struct BackupAgent {
 
     /// Copies one round, writes its manifest, and removes obsolete rounds.
     mutating func runRound() async throws -> Report {
+        try await requireOwnLabel()
         if isCatalogInDoubt { try await readCatalogAgain() }
         let round = try await nextRound()
         let outcome: Round.Outcome
@@ -216,15 +221,30 @@ package struct BackupAgent {
             keyWarning: keyWarning)
     }
 
+    /// Throws if the label has changed, because a restore would then refuse the new round.
+    private func requireOwnLabel() async throws {
+        guard let found = try await BackupLabel.read(from: target), found != label else { return }
+        throw BackupError(
+            .damaged,
+            "\(target)/\(BackupLabel.name) has changed: check the target; if it still has this "
+                + "backup, remove the file")
+    }
+
     /// Checks the next files. Returns the problems, because the rounds continue despite them.
     private mutating func checkFiles() async throws -> [String] {
+        // A single backup reads all needed files at once, so it waits until it has them all.
+        guard !settings.isOnce || catalog.windows().last?.upperBound == catalog.newest else {
+            return []
+        }
         var problems: [String] = []
         do {
             if try await check.reviewDamage(with: RoundInspector(catalog: catalog, target: target))
             {
                 try await readCatalogAgain()
             }
-            try await check.step(with: RoundInspector(catalog: catalog, target: target))
+            if try await check.step(with: RoundInspector(catalog: catalog, target: target)) {
+                escrow.checkAgain()
+            }
         } catch let error as BackupError {
             problems.append("the files are not checked: \(error)")
         }

@@ -103,7 +103,8 @@ struct Round: Sendable {
     private func dueRanges(of keyspaces: [KeyspaceID], _ coverages: [KeyspaceID: Coverage])
         -> [Lanes.Range]
     {
-        let oldest = max(through.earlier(by: settings.fullEvery), damagedRound.next)
+        let firstWhole = isPlanted(.backupKeepsDamagedBase) ? .zero : damagedRound.next
+        let oldest = max(through.earlier(by: settings.fullEvery), firstWhole)
         func isDue(_ chain: Coverage.Chain?) -> Bool {
             chain.map { $0.through == through && $0.baseVersion < oldest } ?? false
         }

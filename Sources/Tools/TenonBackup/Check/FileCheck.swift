@@ -13,7 +13,7 @@ struct FileCheck {
     typealias Damage = CheckState.Damage
 
     /// The bytes that a pass reads in a step, unless it would then need more than a day.
-    private static let stepBytes = 32 << 20
+    private static let stepBytesMin = 32 << 20
     /// The bytes that each read counts at least, which bounds the number of requests.
     private static let readBytesMin = 256 << 10
     /// The average number of manifests that surveys read for each round.
@@ -27,7 +27,7 @@ struct FileCheck {
     private let settings: BackupAgent.Settings
     private var state: CheckState
     private var roundsUntilSurvey = 0
-    /// The size of the needed rounds at the last survey, in bytes.
+    /// The bytes that a pass over the needed rounds counts at most, as of the last survey.
     private var neededBytes = 0
     /// The version of the round of the last survey; nil before it, and after a failed step.
     private var checkedAt: Timestamp?
@@ -36,6 +36,7 @@ struct FileCheck {
     init(_ settings: BackupAgent.Settings, continuing state: CheckState?) {
         self.settings = settings
         self.state = state ?? CheckState()
+        if settings.isOnce { self.state.needed = CheckState.Pass() }
     }
 
     /// The damage of the newest round that has any.
@@ -65,8 +66,8 @@ struct FileCheck {
         return true
     }
 
-    /// Checks the next files.
-    mutating func step(with inspector: RoundInspector) async throws {
+    /// Checks the next files. Returns whether the step has included a survey.
+    mutating func step(with inspector: RoundInspector) async throws -> Bool {
         let lastSurvey = checkedAt.take()
         roundsUntilSurvey -= 1
         let isDue = lastSurvey == nil || roundsUntilSurvey <= 0
@@ -81,6 +82,7 @@ struct FileCheck {
             .prefix { Timestamp(inName: $0) ?? .zero < border }
         state.older = try await advance(state.older, through: older, with: inspector)
         checkedAt = isDue ? inspector.now : lastSurvey
+        return isDue
     }
 
     /// Replaces the file `check`.
@@ -110,14 +112,23 @@ struct FileCheck {
         }
         let names = catalog.names(from: max(catalog.firstNeeded, firstToCheck(inspector)))
         switch try await inspector.survey(names) {
-        case .success(let bytes): neededBytes = bytes
+        case .success(let files):
+            neededBytes = files.bytes + (files.count + names.count) * Self.readBytesMin
         case .failure(let found): state.damage = found
         }
         roundsUntilSurvey = max(settings.roundsPerSurvey, names.count / Self.manifestsPerRound)
         state.needed.begin(at: inspector.now)
     }
 
-    /// Reads the next files of a pass, for an eighth of the time between two rounds at most.
+    /// The bytes that a pass reads in a step. A single backup has only one step for its pass.
+    private var stepBytes: Int {
+        let roundsPerDay = TimeSpan.days(1).nanoseconds / max(1, settings.every.nanoseconds)
+        let steps = settings.isOnce ? 1 : Int(max(1, roundsPerDay))
+        return max(Self.stepBytesMin, neededBytes / steps)
+    }
+
+    /// Reads the next files of a pass. Except in a single backup, the step takes an eighth of the
+    /// time between two rounds at most.
     ///
     /// - Parameter names: the manifests of all rounds of the pass.
     private mutating func advance(
@@ -125,8 +136,7 @@ struct FileCheck {
     ) async throws -> CheckState.Pass {
         guard let start = pass.round?.wrappedValue else { return pass }
         let deadline = ContinuousClock.now + settings.every.duration / 8
-        let roundsPerDay = TimeSpan.days(1).nanoseconds / max(1, settings.every.nanoseconds)
-        var budget = max(Self.stepBytes, neededBytes / Int(max(1, roundsPerDay)))
+        var budget = stepBytes
         var hasRead = false
         do {
             for name in names.prefix(while: { Timestamp(inName: $0) ?? .zero <= start }).reversed()
@@ -135,7 +145,7 @@ struct FileCheck {
                 let files = try await inspector.files(of: name).get()
                 budget -= Self.readBytesMin
                 for place in files.indices.dropFirst(round == start ? pass.filesRead : 0) {
-                    if hasRead, budget <= 0 || .now >= deadline {
+                    if hasRead, budget <= 0 || (!settings.isOnce && .now >= deadline) {
                         return CheckState.Pass(
                             round: Stored(wrappedValue: round), filesRead: place,
                             beganAt: pass.beganAt)

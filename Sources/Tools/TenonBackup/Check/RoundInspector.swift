@@ -5,6 +5,12 @@ import TenonCore
 struct RoundInspector: Sendable {
     typealias Damage = CheckState.Damage
 
+    /// The number and the size of some files.
+    struct Amount {
+        var count = 0
+        var bytes = 0
+    }
+
     let catalog: Catalog
     let target: any BackupTarget
 
@@ -45,20 +51,23 @@ struct RoundInspector: Sendable {
 
     /// Compares manifests with the list of files, and reads no file that is listed.
     ///
-    /// - Returns: the size of the files, or the damage of the newest round that has any.
-    func survey(_ names: ArraySlice<String>) async throws -> Result<Int, Damage> {
-        guard let first = names.first.flatMap(Timestamp.init(inName:)) else { return .success(0) }
+    /// - Returns: the amount of files, or the damage of the newest round that has any.
+    func survey(_ names: ArraySlice<String>) async throws -> Result<Amount, Damage> {
+        var (rest, amount) = (names, Amount())
+        guard let first = names.first.flatMap(Timestamp.init(inName:)) else {
+            return .success(amount)
+        }
         let start = first.earlier(by: Manifest.settingsAgeMax)
         let listed = Set(
             try await target.list(StoredFile.folder, after: "\(StoredFile.folder)/\(start.padded)"))
-        var (rest, bytes) = (names, 0)
         while !rest.isEmpty {
             let batch = Array(rest.suffix(Catalog.readsMax).reversed())
             rest.removeLast(batch.count)
             let results = try await batch.map(width: Catalog.readsMax) { try await files(of: $0) }
             for (name, result) in zip(batch, results) {
-                guard case .success(let files) = result else { return result.map { _ in 0 } }
-                bytes += files.reduce(0) { $0 + $1.bytes }
+                guard case .success(let files) = result else { return result.map { _ in amount } }
+                amount.count += files.count
+                amount.bytes += files.reduce(0) { $0 + $1.bytes }
                 // A list can be incomplete, so only a read proves a loss.
                 for file in files where !listed.contains(file.name) {
                     let round = Timestamp(inName: name) ?? .zero
@@ -66,7 +75,7 @@ struct RoundInspector: Sendable {
                 }
             }
         }
-        return .success(bytes)
+        return .success(amount)
     }
 
     /// Whether a known damage is gone, because its file is whole again, or no longer needed.

@@ -20,6 +20,7 @@ struct VersionFloor {
     /// - Parameter now: the time of the cluster.
     /// - Throws: ``BackupError`` if the wait would be long.
     func wait(at now: WallTime) throws -> TimeSpan {
+        guard !isPlanted(.restoredVersionsGoBack) else { return .zero }
         let end = newest.wallTime.later(by: Self.clockErrorMax)
         let span = TimeSpan.milliseconds(Int(max(end, now).milliseconds - now.milliseconds))
         guard span <= Self.waitMax else { throw refusal(at: Timestamp(now)) }

@@ -160,14 +160,16 @@ extension BackupCommand {
         static let configuration = CommandConfiguration(
             abstract: "Remove the rounds that only old times need.",
             discussion: """
-                A legal hold forbids this, and the two-person rule can. The command asks the \
-                cluster if one is named, and otherwise follows the last round of the backup.
+                A legal hold forbids this, and the two-person rule can. So the command asks the \
+                backup's cluster.
                 """,
             example: "tenon backup prune --from /srv/backup --keep 30d --dry-run")
 
         @OptionGroup var location: BackupLocation
         @Option(help: .time("The time before the end of the backup that stays restorable."))
         var keep: TimeOption
+        @Flag(help: "If the cluster is gone, follow the holds of the backup's last round.")
+        var withoutCluster = false
         @Flag(help: "Only count the rounds.") var dryRun = false
         @OptionGroup var connection: ConnectionOptions
 
@@ -192,17 +194,14 @@ extension BackupCommand {
                 )
                 if count > 0 {
                     let present = await presentDirectory()
-                    guard present != nil || connection.endpoints == nil else {
-                        throw InputError(
-                            "the cluster does not show its holds: see `tenon status`, or omit --endpoints"
-                        )
-                    }
                     try await catalog.requireLeave(toKeep: keep.span, in: target, by: present)
-                    try await catalog.requireWholeEnd(in: target)
-                    if present?.cluster != catalog.cluster {
-                        Console.note(
-                            "note: without its cluster, holds after the last round are unknown")
+                    guard present?.cluster == catalog.cluster || withoutCluster else {
+                        throw InputError(
+                            "no round was removed, because the backup's cluster does not show its "
+                                + "legal holds: give its --endpoints, as a principal with a duty; "
+                                + "if the cluster is gone, give --without-cluster")
                     }
+                    try await catalog.requireWholeEnd(in: target)
                 }
                 if !dryRun, count > 0 { try await catalog.remove(rounds: count, from: target) }
                 let rounds = BackupCommand.text(ofRounds: all)

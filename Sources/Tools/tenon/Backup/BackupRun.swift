@@ -16,7 +16,7 @@ extension BackupCommand {
                 start continues the backup. The principal needs the verb export for all keyspaces, \
                 and the role auditor. After `tenon key enable`, the agent encrypts the backup. The \
                 agent checks its files, and makes a full backup if a needed file is damaged. With \
-                --once, the exit code is 1 while any round is damaged.
+                --once, the exit code is 1 if any round is damaged, or no stored key opens the new one.
 
                 EXAMPLES
                   tenon backup run --to /srv/backup --keep 30d
@@ -84,22 +84,23 @@ extension BackupCommand {
 
         /// Runs rounds until one is complete. Deletes the agent's record in any case.
         private func runOnce(_ agent: inout BackupAgent) async throws {
-            var (failures, isComplete, isWhole) = (0, false, false)
+            var failures = 0
+            var report: BackupAgent.Report?
             do {
                 try await agent.run { result in
                     show(result)
-                    let report = try? result.get()
-                    isComplete = report?.isComplete ?? false
-                    isWhole = report?.isWhole ?? false
+                    report = try? result.get()
                     if report?.isCut != true { failures += 1 }
-                    return !isComplete && failures < Run.failuresMax
+                    return report?.isComplete != true && failures < Run.failuresMax
                 }
             } catch {
                 try? await agent.end()
                 throw error
             }
             try await agent.end()
-            guard isComplete, isWhole else { throw Exit.negative }
+            guard let report, report.isComplete, report.isWhole, report.keyWarning == nil else {
+                throw Exit.negative
+            }
         }
 
         /// Prints the result of a round.
