@@ -26,6 +26,7 @@ class Locks(ClusterTest):
 
         first = self.lock("POST", "a").json
         self.assertEqual([self.lock("POST", "a", query).status for query in ("", "waitMs=50")], [423, 423])
+        self.assertEqual(self.lock("PUT", "a", f"holder={first['holder']}").status, 422)
         self.assertEqual(self.lock("PUT", "a", f"holder={first['holder']}&leaseMs=1000", node="n2").status, 200)
         second = self.lock("POST", "a", WAIT, node="n3").json
         self.assertGreater(int(second["token"]), int(first["token"]))

@@ -35,6 +35,7 @@ package struct JSONLock: Sendable {
     private let key: Bytes
     private let step: Step
     private let lease: TimeSpan
+    private let namesLease: Bool
     let timeout: Duration
 
     /// Reads the ``Verb/fields`` and the timeout.
@@ -47,6 +48,7 @@ package struct JSONLock: Sendable {
         lease = .milliseconds(
             try json.count("leaseMs", 1_000...Limits.lifetimeMax.wholeMilliseconds)
                 ?? Self.leaseMillisecondsDefault)
+        namesLease = json["leaseMs"] != nil
     }
 
     private static func step(_ verb: Verb, _ json: JSON) throws(InputError) -> Step {
@@ -74,7 +76,9 @@ package struct JSONLock: Sendable {
         do throws(TenonError) {
             switch step {
             case .acquire(let wait): return try await acquire(on: keys, context, wait: wait)
-            case .renew(let holder): try await renew(for: holder, on: keys)
+            case .renew(let holder):
+                if !namesLease { try await requireNoLongerLease(of: holder, on: keys) }
+                try await renew(for: holder, on: keys)
             case .release(let holder):
                 try await keys.with(context).delete(key, if: .value(holder), timeout: timeout)
             }
@@ -114,6 +118,19 @@ package struct JSONLock: Sendable {
             "leaseMs": .integer(lease.wholeMilliseconds),
             "waitedMs": .integer(takenAt.since(start).wholeMilliseconds),
         ]
+    }
+
+    /// Refuses to cut a lease to the default. Its holder would work on after the lock's end.
+    private func requireNoLongerLease(of holder: Bytes, on keys: Keyspace) async throws(TenonError)
+    {
+        let lock = try await keys.readWithLifetime(key, staleness: .none, timeout: timeout).value
+        guard lock?.stored.bytes == holder, let left = lock?.expiresIn,
+            left > .milliseconds(lease.wholeMilliseconds)
+        else { return }
+        throw TenonError(
+            .invalid, .notApplied,
+            "the lock lasts longer than the default lease of \(lease.wholeMilliseconds) ms: "
+                + "renew it with its leaseMs")
     }
 
     private func renew(for holder: Bytes, on keys: Keyspace) async throws(TenonError) {
