@@ -151,6 +151,35 @@ import Testing
         #expect((80_000...89_000).contains(answer.remainingMilliseconds ?? 0))
     }
 
+    @Test mutating func `an addition keeps its lifetime at a leader that awaits version 7`() throws
+    {
+        (old, new) = (.judging, .safeDefaults)
+        let cluster = oldCluster(seed: 1)
+        for node in 1...3 { install(new, on: node, cluster) }
+        let tablet = cluster.tablet(holding: "n")
+        func expiresAfterAddition() throws -> Bool {
+            let put = Operation.putExpiring(key: "n", value: "1", lifetime: .seconds(100))
+            for step in [put, .add(Addition(key: "n", amount: 1))] {
+                let write = Operation.transaction(Transaction(conditions: [], then: [step]))
+                try #require(cluster.write(write, tablet: tablet).isAnswered)
+            }
+            let result = cluster.call(.lifetime(key: "n"), tablet: tablet)
+            guard case .answer(.document(let bytes)) = result else { return false }
+            return try LifetimeAnswer(decoding: bytes).remainingMilliseconds != nil
+        }
+        #expect(try !expiresAfterAddition(), "the old program must get the same result")
+        let leader = cluster.host(try #require(cluster.leader(of: tablet)))
+        let slow = try #require((1...3).first { cluster.host($0) !== leader })
+        cluster.holdWritingJobs(of: slow)
+        try #require(finish(cluster) == "accepted")
+        try #require(
+            cluster.run(within: .seconds(5)) { leader.node?.peers.identity.logicVersion == new })
+        #expect(try expiresAfterAddition() && versions(cluster) == [old])
+        cluster.releaseWritingJobs(of: slow)
+        try #require(cluster.run(within: .seconds(5)) { versions(cluster) == [new] })
+        #expect(try expiresAfterAddition())
+    }
+
     @Test func `a leader with an old directory keeps the version of its log`() throws {
         let cluster = SimulatedCluster(ClusterOptions(seed: 6))
         #expect(cluster.form())

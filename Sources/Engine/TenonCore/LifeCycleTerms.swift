@@ -39,14 +39,14 @@ extension Command {
     /// Adds the terms of the keyspace. Additions get the default lifetime as their own.
     package mutating func impose(_ terms: LifeCycleTerms) {
         self.terms = terms
-        guard let lifetime = terms.defaultLifetime, var steps = operation.steps else { return }
-        func withLifetime(_ step: Operation) -> Operation {
-            guard case .add(var addition) = step, addition.lifetime == nil else { return step }
-            addition.lifetime = lifetime
-            return .add(addition)
-        }
-        steps.then = steps.then.map(withLifetime)
-        steps.else = steps.else.map(withLifetime)
+        guard let lifetime = terms.defaultLifetime else { return }
+        changeAdditions { $0.lifetime = $0.lifetime ?? lifetime }
+    }
+
+    /// Changes each addition of a transaction or a prepare.
+    package mutating func changeAdditions(_ change: (inout Addition) -> Void) {
+        guard var steps = operation.steps else { return }
+        steps.changeAdditions(change)
         if case .step(.prepare(var prepare)) = operation {
             prepare.part = steps
             operation = .step(.prepare(prepare))

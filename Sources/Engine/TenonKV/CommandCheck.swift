@@ -20,6 +20,24 @@ package struct CheckedCommand: Hashable, Sendable {
     package mutating func impose(_ terms: LifeCycleTerms, on encoded: Bytes) throws(CommandRefusal)
         -> Bytes
     {
+        try rewrite(encoded) { $0.impose(terms) }
+    }
+
+    /// Returns the checked command with additions that ask to keep their lifetimes.
+    package mutating func askToKeepLifetimes(in encoded: Bytes) throws(CommandRefusal) -> Bytes {
+        var keeps = false
+        defer { keepsLifetime = keeps }
+        return try rewrite(encoded) { command in
+            command.changeAdditions { addition in
+                addition.askToKeepLifetime()
+                if addition.keepsLifetime { keeps = true }
+            }
+        }
+    }
+
+    private mutating func rewrite(_ encoded: Bytes, _ change: (inout Command) -> Void)
+        throws(CommandRefusal) -> Bytes
+    {
         var reader = ByteReader(encoded)
         var command: Command
         do throws(DecodingError) {
@@ -27,7 +45,7 @@ package struct CheckedCommand: Hashable, Sendable {
         } catch {
             throw .malformed(error)
         }
-        command.impose(terms)
+        change(&command)
         let bytes = Bytes(command.encoded())
         guard bytes.count <= Limits.commandBytesMax else {
             throw .tooLarge(bytes: bytes.count, bound: Limits.commandBytesMax)

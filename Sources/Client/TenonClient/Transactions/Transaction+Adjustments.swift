@@ -8,24 +8,17 @@ extension Transaction {
     /// Rewrites the additions for the logic version in force.
     ///
     /// Below version 4, nodes know no adjustments, and an addition has the same effect. Below
-    /// version 7, an addition keeps a lifetime only if it says so. An adjustment stays unchanged
-    /// there, because it would no longer share its lock.
+    /// version 7, an addition keeps a lifetime only if it says so.
     mutating func fitAdditions(toKeyspace name: String, in directory: Directory) {
         let logic = directory.logic.inForce
         let defaultLifetime = directory.keyspace(named: name).flatMap {
             directory.safeguards[$0.id].defaultLifetime
         }
-        func fitted(_ step: Operation) -> Operation {
-            guard case .add(var addition) = step, logic < .safeDefaults else { return step }
-            if logic < .aging {
-                addition.isShared = false
-            } else if !addition.isShared, addition.lifetime == nil, defaultLifetime == nil {
-                addition.keepsLifetime = true
-            }
-            return .add(addition)
+        if logic < .aging {
+            changeAdditions { $0.isShared = false }
+        } else if logic < .safeDefaults, defaultLifetime == nil {
+            changeAdditions { $0.askToKeepLifetime() }
         }
-        then = then.map(fitted)
-        `else` = `else`.map(fitted)
     }
 
     /// Returns `results` without the sums of the adjustments that have run as additions.

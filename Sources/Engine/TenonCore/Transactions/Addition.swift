@@ -17,6 +17,12 @@ package struct Addition: Hashable, Sendable {
     /// Whether the step names a lifetime for the sum, which needs ``LogicVersion/aging``.
     package var mayExpire: Bool { lifetime != nil || keepsLifetime }
 
+    /// Gives the step the meaning that it has from ``LogicVersion/safeDefaults`` on. An adjustment
+    /// stays unchanged, because it would no longer share its lock.
+    package mutating func askToKeepLifetime() {
+        if !isShared, lifetime == nil { keepsLifetime = true }
+    }
+
     package init(key: Bytes, amount: Int64, lowest: Int64 = .min, highest: Int64 = .max) {
         self.key = key
         self.amount = amount
@@ -127,5 +133,18 @@ extension Operation {
     /// Whether the operation is an addition that returns no sum.
     package var isAdjustment: Bool {
         if case .add(let addition) = self { addition.isShared } else { false }
+    }
+}
+
+extension Transaction {
+    /// Changes each addition of both lists.
+    package mutating func changeAdditions(_ change: (inout Addition) -> Void) {
+        func changed(_ step: Operation) -> Operation {
+            guard case .add(var addition) = step else { return step }
+            change(&addition)
+            return .add(addition)
+        }
+        then = then.map(changed)
+        `else` = `else`.map(changed)
     }
 }

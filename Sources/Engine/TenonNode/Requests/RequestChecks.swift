@@ -98,6 +98,12 @@ extension ClientRequests {
         return nil
     }
 
+    /// Whether clients may already rely on logic version 7, while this node's entries still name
+    /// version 6. Such a client no longer asks that an addition keeps its lifetime (Rule S12).
+    var awaitsSafeDefaults: Bool {
+        logicInForce == .judging && peers.identity.logicVersion >= .safeDefaults
+    }
+
     /// Returns a refusal for a request that needs a logic version; nil if the version is in force.
     func refusal(needing version: LogicVersion) -> Refusal? {
         guard version > logicInForce else { return nil }

@@ -81,6 +81,7 @@ struct SingleRequest: Arrival {
         do throws(CommandRefusal) {
             checked = try StateMachine.validate(command, bounds: tablet.bounds)
             try requests.access.imposeTerms(on: &command, &checked, in: tablet.keyspace)
+            if requests.awaitsSafeDefaults { command = try checked.askToKeepLifetimes(in: command) }
         } catch {
             throw .answer(.refusal(Refusal(error)))
         }
