@@ -7,6 +7,8 @@ from typing import Any
 from cluster import ClusterTest, uuid7
 from commands import PATIENCE, run
 
+HOUR_MS = 3_600_000
+
 
 def put(key: str, value: str = "1") -> dict[str, str]:
     return {"op": "put", "key": key, "value": value}
@@ -97,6 +99,32 @@ class Operations(ClusterTest):
         self.assertEqual(cause(then=steps[:1], scanned=[{"prefix": "tot"}]), ("range", None, None))
         self.assertNotIn("failed", self.op(op="txn", explain=True, then=steps[:1]))
         self.assertEqual(self.post(op="txn", explain=True, **{"else": steps}).status, 400)
+
+    def test_a_failed_step_fails_its_transaction_unless_it_may_be_skipped(self) -> None:
+        for name, send in ("http", self.op), ("pipe", self.pipe):
+            debit, credit = put(f"debit/{name}"), put(f"transfer/{name}")
+            answer = send(op="txn", explain=True, then=[credit, debit | {"if": {"value": "50"}}])
+            self.assertEqual((answer["succeeded"], answer["failed"]["key"]), (False, debit["key"]))
+            self.assertEqual(self.values(credit["key"]), [])
+            self.assertTrue(send(op="txn", then=[credit, debit | {"skipUnless": {"value": "50"}}])["succeeded"])
+            self.assertEqual((self.values(debit["key"]), self.values(credit["key"])), ([], ["1"]))
+
+    def test_an_open_range_is_deleted_only_with_the_word_all(self) -> None:
+        self.op(**put("~last"))
+        deletions: list[dict[str, Any]] = [{"op": "deleteRange"} | keys for keys in ({}, {"prefix": ""}, {"from": "~"})]
+        for deletion in deletions:
+            self.assertEqual([self.post(**deletion).status, self.post(op="txn", then=[deletion]).status], [422, 422])
+        self.assertEqual(self.values("~"), ["1"])
+        self.op(**deletions[-1], all=True)
+        self.assertEqual(self.values("~"), [])
+
+    def test_an_addition_restarts_a_ttl_only_on_request(self) -> None:
+        def hours_left(**options: object) -> int:
+            self.op(op="add", key="rate", amount=1, **options)
+            return round(float(self.op(op="get", key="rate", lifetime=True)["expiresInMs"]) / HOUR_MS)
+
+        self.assertEqual([hours_left(expiresInMs=5 * HOUR_MS), hours_left(), hours_left(expiresInMs=HOUR_MS)], [5, 5, 5])
+        self.assertEqual(hours_left(expiresInMs=9 * HOUR_MS, keepLifetime=False), 9)
 
     def test_a_write_with_an_idempotency_key_runs_once_in_all_pipes(self) -> None:
         request = {"op": "add", "key": "counter", "amount": 1, "idempotencyKey": uuid7()}

@@ -27,6 +27,19 @@ import Testing
         }
     }
 
+    #if PLANTED_FAULTS
+        @Test func `a skipped debit is found`() async {
+            await #expect(processExitsWith: .success) {
+                unsafe plantedFault = .failedStepSkipped
+                try await withKeys { keys in
+                    try await keys.transaction(then: [.put("a", "0", if: .present), .put("z", "9")])
+                    let credit = try await keys.get("z")
+                    precondition(credit != nil, "the planted fault has no effect")
+                }
+            }
+        }
+    #endif
+
     @Test(arguments: ["b", "z"])
     func `skipUnless skips only its step`(other: String) async throws {
         try await withKeys { keys in

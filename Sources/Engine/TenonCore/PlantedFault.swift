@@ -360,6 +360,8 @@ package enum PlantedFault: Sendable {
     case watchWaitsBeyondRetention
     /// A replica keeps its list of recent changes after a snapshot has skipped entries (Rule S11).
     case watchPassesSnapshot
+    /// A watch lists the keys of one version in the order of their writes (Rule S11).
+    case watchKeepsWriteOrder
     /// An expiry deletes a newer value of its key (Rule S12).
     case expiryIgnoresVersion
     /// An expiry deletes a key that an open transaction has locked (Rule S12).
@@ -368,6 +370,10 @@ package enum PlantedFault: Sendable {
     case dueValuePasses
     /// A replica that starts takes all older lifetimes as adopted (Rule S12).
     case restartEndsAdoption
+    /// An addition that names no lifetime makes its value permanent (Rule S12).
+    case additionDropsLifetime
+    /// A failed condition skips its step, and the other steps commit (Rule S17).
+    case failedStepSkipped
     /// Adjustments share the lock of a value that expires, and their sums do not (Rule S14).
     case poolDropsLifetime
     /// A purge drops a tombstone, although an older table still has the deleted value (Rule S13).

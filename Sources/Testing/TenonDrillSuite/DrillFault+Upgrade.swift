@@ -112,7 +112,8 @@ extension DrillFault {
         return hasRefused ? [] : ["the old program has not refused the new folder"]
     }
 
-    /// Compares the digests of all replicas with `tenon verify` of a program, which is also a test of its client.
+    /// Compares the digests of all replicas with `tenon verify` of a program. This also tests the
+    /// program's client.
     private func complaints(ofVerifyBy program: String, _ when: String) async throws -> [String] {
         let arguments = ["verify"] + cluster.clientArguments
         let output = try await BackgroundThread.value {

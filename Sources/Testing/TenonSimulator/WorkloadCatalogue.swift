@@ -33,6 +33,7 @@ package enum WorkloadCatalogue {
         (BankScript.name, { ScriptedWorkload<BankScript>($0) }),
         (SessionWorkload.name, { SessionWorkload($0) }),
         (LifetimeWorkload.name, { LifetimeWorkload($0) }),
+        (SumLifetimeWorkload.name, { SumLifetimeWorkload($0) }),
         (StaleWorkload.name, { StaleWorkload($0) }),
         (ExportWorkload.name, { ExportWorkload($0) }),
         (LedgerWorkload.name, { LedgerWorkload($0) }),

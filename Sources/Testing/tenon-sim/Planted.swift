@@ -272,6 +272,7 @@
             case .shareIgnoresHolders, .sumWrittenEarly: "payday"
             case .readPassesAppend, .appendKeepsVote: "appends"
             case .splitWhileOpen: "participants"
+            case .additionDropsLifetime, .poolDropsLifetime, .watchKeepsWriteOrder: "merged-ledgers"
             case .phantomPasses, .rangeLocksLeftOut: "phantoms"
             case .clientTimeGuessed, .answersUnbounded, .strangerEndsNode: ScenarioCatalogue.wide
             default: "everything"
@@ -296,9 +297,9 @@
             case .shareIgnoresHolders: [.boundsKept]
             case .sumWrittenEarly: [.sumsExact, .boundsKept]
             case .commitAtOwnVersion: [.bankTotal]
-            case .watchPassesOpen, .watchPassesSnapshot: [.watchesComplete]
+            case .watchPassesOpen, .watchPassesSnapshot, .watchKeepsWriteOrder: [.watchesComplete]
             case .expiryIgnoresVersion, .expiryIgnoresLocks: [.valuesStay]
-            case .dueValuePasses: [.valuesEnd]
+            case .dueValuePasses, .additionDropsLifetime, .poolDropsLifetime: [.valuesEnd]
             case .ownWriteIgnoresSites, .jointIgnoresNewSites: [.durableElsewhere]
             case .splitDropsRule: [.ruleInherited]
             case .liftEndsJoint, .liftTakesCommittedVoters: [.safeVoterSteps]

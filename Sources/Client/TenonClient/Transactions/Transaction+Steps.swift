@@ -1,6 +1,6 @@
 package import TenonCore
 
-/// The translation of steps into a transaction that commits all of its writes, or none.
+/// The translation of steps into a transaction that commits all writes, or none (Rule S17).
 ///
 /// Replicas only skip an operation whose own condition fails. So the condition of a step becomes a
 /// condition of the transaction, which has the same effect at every logic version.
@@ -21,7 +21,9 @@ extension Transaction {
         self.init(
             conditions: conditions, scanned: scanned, then: steps.map(\.operation),
             else: otherwise.map(\.operation))
-        if steps.contains(where: { $0.requirement != nil }) { try takeConditions(of: steps) }
+        if steps.contains(where: { $0.requirement != nil }), !isPlanted(.failedStepSkipped) {
+            try takeConditions(of: steps)
+        }
     }
 
     /// Moves the conditions of `steps`, whose operations are ``then``, to ``conditions``.

@@ -6,8 +6,8 @@ internal import TenonWire
 public struct WatchEvent: Hashable, Sendable {
     /// The version of the changes.
     public let version: Version
-    /// The changes, in the order of their keys. Deletions of ranges come before the other changes of
-    /// their tablet.
+    /// The changes, in the order of their keys. Deletions of ranges come before the other changes
+    /// of their tablet.
     public let changes: [Change]
     /// The position after this event.
     public let position: WatchPosition

@@ -165,7 +165,9 @@ package struct WatchProgress: Sendable {
         for place in lanes.indices {
             let count = lanes[place].changes.prefix { $0.version == version }.count
             // A replica has the transactions of one version in the order of their commits.
-            changes += lanes[place].changes.prefix(count).map(\.change).sorted { $0.precedes($1) }
+            let written = lanes[place].changes.prefix(count).map(\.change)
+            changes +=
+                isPlanted(.watchKeepsWriteOrder) ? written : written.sorted { $0.precedes($1) }
             lanes[place].changes.removeFirst(count)
             // An empty slice would keep its whole answer in memory.
             if lanes[place].changes.isEmpty { lanes[place].changes = [] }

@@ -195,8 +195,8 @@ struct TransactionPlan {
             hasFailedAddition = true
             return answers.append(current, of: key, as: OperationResult.conditionFailed)
         }
-        let keeps =
-            addition.keepsLifetime || addition.lifetime == nil && state.logic >= .safeDefaults
+        let keepsUnasked = state.logic >= .safeDefaults && !isPlanted(.additionDropsLifetime)
+        let keeps = addition.keepsLifetime || addition.lifetime == nil && keepsUnasked
         let kept = keeps ? current.flatMap { lifetime(of: key, $0) } : nil
         append(
             PlannedWrite(

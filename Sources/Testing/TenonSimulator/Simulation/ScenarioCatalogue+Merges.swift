@@ -29,7 +29,10 @@ extension ScenarioCatalogue {
         scenario.name = "merged-ledgers"
         scenario.summary = "Transfers, watches and lifetimes over tablets that merge."
         scenario.tabletCount = 3
-        scenario.workloads = [LedgerWorkload.name, BookingWorkload.name, PaydayWorkload.name]
+        scenario.workloads = [
+            LedgerWorkload.name, BookingWorkload.name, PaydayWorkload.name,
+            SumLifetimeWorkload.name,
+        ]
         return scenario
     }()
 

@@ -97,6 +97,12 @@ struct LedgerWatcher {
             if isInOrder, let last = changes.last, last.version >= version {
                 return "a watch in order reports \(event) at \(version) after \(last)"
             }
+            let written: [Bytes] = event.compactMap {
+                if case .deleteRange = $0 { nil } else { $0.key }
+            }
+            guard written == written.sorted() else {
+                return "a watch reports \(event) at \(version), against the order of the keys"
+            }
             changes += states(after: event.map { VersionedChange($0, at: version) })
             positions = Array(positions.suffix(40)) + [progress?.position ?? []]
         }
