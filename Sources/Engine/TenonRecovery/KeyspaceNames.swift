@@ -30,19 +30,3 @@ package struct KeyspaceNames {
     /// Returns the name of a keyspace, or its number if no survivor knows the name.
     func name(of keyspace: KeyspaceID) -> String { names[keyspace] ?? "\(keyspace.rawValue)" }
 }
-
-extension RecoveryPlan {
-    /// Returns the sorted names of the keyspaces that may serve a part of a transaction.
-    package func tornKeyspaces(_ names: KeyspaceNames) -> [String] {
-        let tablets = Set(torn.flatMap { $0.keeping + $0.losing } + unchecked)
-        return Set(tablets.compactMap { names[$0] }).sorted()
-    }
-
-    /// Checks that no keyspace but the `accepted` ones may serve a part of a transaction.
-    package func requireWholeTransactions(
-        _ names: KeyspaceNames, accepting accepted: Set<String> = []
-    ) throws(RecoveryError) {
-        let torn = tornKeyspaces(names)
-        guard accepted.isSuperset(of: torn) else { throw .tornTransactions(keyspaces: torn) }
-    }
-}

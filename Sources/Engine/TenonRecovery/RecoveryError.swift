@@ -21,6 +21,8 @@ package enum RecoveryError: Error, Sendable, CustomStringConvertible {
     case plannedWithDefect(TabletID, DecodingError)
     /// These keyspaces may serve parts of transactions, and the operator has not accepted all.
     case tornTransactions(keyspaces: [String])
+    /// These nodes may have newer copies, and the operator has not named all of them.
+    case unreported(nodes: [String])
 
     // Errors of a data folder.
     case noFolder(directory: String)
@@ -69,6 +71,10 @@ package enum RecoveryError: Error, Sendable, CustomStringConvertible {
             "nothing was changed: transactions of \(keyspaces.joined(separator: ", ")) may be torn, "
                 + "so that only some of their writes remain: inspect further survivors, restore a "
                 + "backup, or accept this with --accept-torn \(keyspaces.joined(separator: ","))"
+        case .unreported(let nodes):
+            "nothing was changed: \(nodes.joined(separator: ", ")) may have newer writes, which the "
+                + "recovery would discard: add the report of each survivor, add destroyed nodes to "
+                + "--lost, or accept this with --without \(nodes.joined(separator: ","))"
         default: nil
         }
     }

@@ -68,9 +68,10 @@ package struct SurvivorTransactions: Hashable, Sendable {
     }
 
     /// Applies `entries`, to learn which prepares are open. Returns nil if an entry needs a running
-    /// node, or a damaged block.
+    /// node, or if the replica is damaged.
     private static func openVotes(of replica: StoppedReplica, after entries: [Entry]) -> [Vote]? {
-        guard !entries.contains(where: \.changesKeys), (try? entries.forEach(replica.apply)) != nil
+        guard replica.base.index <= replica.machine.appliedIndex, replica.difference == nil,
+            !entries.contains(where: \.changesKeys), (try? entries.forEach(replica.apply)) != nil
         else { return nil }
         return replica.machine.standingEvents.compactMap { event in
             guard case .voted(let header, let vote) = event else { return nil }

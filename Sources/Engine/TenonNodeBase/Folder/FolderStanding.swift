@@ -10,7 +10,7 @@ package struct FolderStanding: Sendable {
     private static let mark = NumberFile(name: "outdated")
 
     /// The operator's statement with which an outdated folder serves again.
-    package static let statement = "acknowledged writes may be lost"
+    package static let statement = "writes may be lost and transactions torn"
 
     /// The end of each message about an old copy of a folder.
     package static let copyRemedy =

@@ -77,11 +77,16 @@ struct LossOptions: ParsableArguments {
         help: "Keep every surviving write of these keyspaces, even half a transaction: bank,cards")
     var acceptTorn: String?
 
-    var acceptedKeyspaces: Set<String> {
-        Set((acceptTorn ?? "").split(separator: ",").map(String.init))
+    @Option(help: "Give up the writes that only these nodes have, which lack a report: n5")
+    var without: String?
+
+    var acceptedKeyspaces: Set<String> { Set(Self.list(acceptTorn)) }
+
+    private static func list(_ text: String?) -> [String] {
+        (text ?? "").split(separator: ",").map(String.init)
     }
 
-    var names: [String] { lost.split(separator: ",").map(String.init) }
+    var names: [String] { Self.list(lost) }
 
     /// Returns the latest time of the loss: `--lost-at`, or the current time.
     func timeOfLoss() throws -> WallTime {
@@ -99,7 +104,7 @@ struct LossOptions: ParsableArguments {
 
     func abandoned() throws -> Set<TabletID> {
         var tablets: Set<TabletID> = []
-        for text in (abandon ?? "").split(separator: ",") {
+        for text in Self.list(abandon) {
             guard let number = UInt64(text) else {
                 throw ValidationError("--abandon \(text): use numbers of tablets, such as 7,9")
             }
@@ -126,6 +131,7 @@ struct LossOptions: ParsableArguments {
                     + "loss was later")
         }
         try await plan.requireSilence()
+        try plan.requireAllCopies(in: reports, without: Set(Self.list(without)))
         return plan
     }
 }

@@ -21,12 +21,13 @@ struct RecoverDismiss: AsyncParsableCommand {
 
             A node also stops for good if its data directory was rolled back or cloned. Replace it,
             or run `tenon recover` on the other nodes. Accept an old directory only if no other node
-            has its data, and stop all nodes first. The directory has forgotten votes and writes.
+            has its data, and stop all nodes first. The directory has forgotten votes and writes,
+            also parts of transactions.
 
             EXAMPLES
               tenon recover dismiss --data /var/lib/tenon --confirm 'no recovery took place'
               tenon recover dismiss --data /var/lib/tenon \\
-                --confirm 'acknowledged writes may be lost'
+                --confirm '\(FolderStanding.statement)'
 
             The exit code is 1 if there is nothing to dismiss, and 2 if the command changed nothing.
             """)
@@ -36,7 +37,7 @@ struct RecoverDismiss: AsyncParsableCommand {
 
     @OptionGroup var master: MasterKeyOption
 
-    @Option(help: "Your statement: 'no recovery took place' or 'acknowledged writes may be lost'.")
+    @Option(help: "Your statement: 'no recovery took place' or '\(FolderStanding.statement)'.")
     var confirm: String
 
     private static let statement = "no recovery took place"
@@ -65,7 +66,8 @@ struct RecoverDismiss: AsyncParsableCommand {
     private func dismissFence() throws {
         guard confirm == RecoverDismiss.statement else {
             throw Exit.notApplied.reporting(
-                "nothing was changed: confirm with --confirm '\(RecoverDismiss.statement)'")
+                "nothing was changed: confirm with --confirm '\(RecoverDismiss.statement)', or for "
+                    + "an old data directory with --confirm '\(FolderStanding.statement)'")
         }
         let folder = LocalFile.absolute(data)
         let epoch = try NodeFolder.dismissFence(

@@ -9,8 +9,8 @@ struct RecoverPlan: AsyncParsableCommand {
         commandName: "plan",
         abstract: "Show the effects of a recovery, without changing anything.",
         discussion: """
-            Pass the report of every survivor. The plan names nodes that are neither lost nor \
-            reported; writes that only they have are lost.
+            Pass the report of every survivor. If a node with a copy of a recovered tablet is \
+            neither lost nor reported, the plan needs --without.
 
             EXAMPLE
               tenon recover plan n2.json n5.json --lost n1,n3,n4 --out plan.json
