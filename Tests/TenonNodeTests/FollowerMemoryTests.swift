@@ -94,7 +94,7 @@ struct FollowerMemoryTests {
 
     #if PLANTED_FAULTS
         private func findFault() {
-            BrokenPromise.find(.memoryExcessIgnored, breaking: "the follower is bounded") {
+            BrokenPromise.find(.fullFollowerTakesEntries, breaking: "the follower is bounded") {
                 try `a follower that cannot flush takes no entries, and catches up later`()
             }
         }

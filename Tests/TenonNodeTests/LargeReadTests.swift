@@ -16,6 +16,7 @@ import Testing
 struct LargeReadTests {
     enum Kind: CaseIterable { case getMany, scan, watch, backup }
 
+    private static let advance = BrokenPromise(promise: "the reads advance")
     private static let valueBytes = 32 << 10
     private let keys = (10..<22).map { Bytes("k\($0)") }
     private let cluster: SimulatedCluster
@@ -50,7 +51,8 @@ struct LargeReadTests {
         let pipeline = RequestPipeline(cluster, to: 1)
         pipeline.read()
         pipeline.send(reads)
-        try #require(cluster.run(within: .seconds(2)) { pipeline.answers.count == reads.count })
+        guard cluster.run(within: .seconds(2), until: { pipeline.answers.count == reads.count })
+        else { throw Self.advance }
         #expect(cluster.host(1).node?.status(now: cluster.now).counters.answerBytes == 0)
         return Array(pipeline.answers.values)
     }
@@ -58,9 +60,9 @@ struct LargeReadTests {
     @Test func `concurrent gets load each value about once`() throws {
         let before = cluster.host(1).disk.counters.bytesRead
         let answers = try answers(to: keys.map { .get(key: $0, at: nil) })
-        #expect(answers.allSatisfy { $0.valueBytes == Self.valueBytes })
         let loads = (cluster.host(1).disk.counters.bytesRead - before) / Self.valueBytes
-        #expect((keys.count..<2 * keys.count).contains(loads))
+        guard loads < 2 * keys.count else { throw Self.advance }
+        #expect(loads >= keys.count && answers.allSatisfy { $0.valueBytes == Self.valueBytes })
     }
 
     @Test(arguments: Kind.allCases, [1, 6])
@@ -97,4 +99,16 @@ struct LargeReadTests {
             #expect(kept == (number == numbers[0] ? number : nil))
         }
     }
+
+    #if PLANTED_FAULTS
+        private static func findFault() {
+            BrokenPromise.find(.countedReadDropsBlocks, breaking: advance.promise) {
+                try LargeReadTests().`concurrent gets load each value about once`()
+            }
+        }
+
+        @Test func `the scenario finds its planted fault`() async {
+            await #expect(processExitsWith: .success) { LargeReadTests.findFault() }
+        }
+    #endif
 }

@@ -522,7 +522,7 @@ tests:
         eval_time: 7m
         exp_alerts:
           - exp_labels: {severity: page, job: tenon, instance: n1}
-            exp_annotations: {summary: 'n1 refuses writes for lack of memory', runbook_url: 'Runbooks.md#memory-is-short'}
+            exp_annotations: {summary: 'n1 lacks memory for writes', runbook_url: 'Runbooks.md#memory-is-short'}
   - name: TenonMemoryBudgetExceeded is quiet
     interval: 1m
     input_series:

@@ -248,7 +248,7 @@ groups:
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: '{{ $labels.instance }} refuses writes for lack of memory'
+          summary: '{{ $labels.instance }} lacks memory for writes'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#memory-is-short'
 
       - alert: TenonNoBackup

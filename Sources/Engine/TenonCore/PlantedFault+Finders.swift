@@ -39,6 +39,7 @@
             case .sideRequestsUnbounded, .sessionsUnshared, .locksUnshared, .refusedPartAwaited,
                 .memoryExcessIgnored, .fullDiskRefusesTransactions, .comparisonLosesHistory:
                 true
+            case .fullFollowerTakesEntries, .countedReadDropsBlocks: true
             case .admissionOff, .principalsShareQueue, .weightIgnored, .rateUndivided,
                 .remoteSizesIgnored, .snapshotsUnpaced:
                 true

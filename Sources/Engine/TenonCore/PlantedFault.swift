@@ -458,6 +458,10 @@ package enum PlantedFault: Sendable {
     case refusedPartAwaited
     /// A node takes all writes while it exceeds its memory budget (Rule Q7).
     case memoryExcessIgnored
+    /// A follower takes entries although its node lacks the memory (Rule Q7).
+    case fullFollowerTakesEntries
+    /// A read drops its counted blocks if other reads have filled the memory (Rule Q7).
+    case countedReadDropsBlocks
     /// A full disk refuses transactions that only delete (Rule L6).
     case fullDiskRefusesTransactions
     /// The history floor passes the digests of a scheduled comparison (Rule S5).

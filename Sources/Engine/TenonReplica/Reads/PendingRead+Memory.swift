@@ -8,7 +8,9 @@ import TenonRequestGate
 /// next attempt reserves the larger size at once. So a read starts again only a few times.
 extension PendingRead {
     /// Whether the read has loaded blocks that are counted for it.
-    var hasCountedBlocks: Bool { blocks != nil && waiter.loadingBytes > 0 }
+    var hasCountedBlocks: Bool {
+        blocks != nil && waiter.loadingBytes > 0 && !isPlanted(.countedReadDropsBlocks)
+    }
 
     /// Whether the read may look up its answer, whose size is not known yet.
     var mayLookUp: Bool {

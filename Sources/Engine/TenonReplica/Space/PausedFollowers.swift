@@ -24,8 +24,8 @@ struct PausedFollowers {
         guard isPaused || freeBytes(in: memory) <= 0 else { return }
         let bytes = append.entries.reduce(0) { $0 + $1.payload.count }
         if isPaused { return tablet.logShare.droppedBytes += bytes }
-        // A new leader needs its no-op for reads, and an operator needs the directory.
-        guard bytes > 0, tablet.id != .directory, !isPlanted(.memoryExcessIgnored),
+        // A new leader's no-op costs no memory, and an operator needs the directory.
+        guard bytes > 0, tablet.id != .directory, !isPlanted(.fullFollowerTakesEntries),
             memory.isLarge(tablet.logShare.memoryBytes + bytes, among: tabletCount)
         else { return }
         tablet.raft.dropsEntries = true
@@ -54,9 +54,9 @@ struct PausedFollowers {
 extension Tablet {
     /// The bytes in the ``WriteMemory`` that no flush frees without a commit, a repair or disk space.
     fileprivate var stuckBytes: Int {
-        let hasWork = needsFlushTurn || !store.canFreeze || !applying.isEmpty && !store.awaitsSpace
-        let drains =
-            hasWork && problem == nil && !isWitness && !storeWork.isFailing && split.waiting == nil
-        return drains ? raft.uncommittedBytes : logShare.memoryBytes
+        let hasWork = needsFlushTurn || !store.canFreeze || !applying.isEmpty
+        let isBlocked =
+            problem != nil || storeWork.isFailing || store.awaitsSpace || split.waiting != nil
+        return hasWork && !isBlocked && !isWitness ? raft.uncommittedBytes : logShare.memoryBytes
     }
 }
