@@ -114,7 +114,8 @@ class NewCluster(SiteTest):
         self.lose_all_but("/srv/backup/main", "/home/ops/tenon-deploy/recovery.key")
         site.play(f"{PACKAGE} -e tenon_for_restore=true")
         self.assertEqual(site["h5"].processes().keys(), {"tenon@h5"})
-        restore = "restore --from main --keys recovery.key --certs tenon-deploy/ca/admin"
+        restore = "restore --from main --keys recovery.key --skip-expired"
+        restore += " --certs tenon-deploy/ca/admin"
         self.assertIn("equal digests", site.tenon(restore))
         site.tenon("cert client bank")
         self.assertEqual(writer.count_lost(), 0)
