@@ -54,6 +54,12 @@ import Testing
         #expect(reading.undoubted == 0)
     }
 
+    @Test func `the CSV of PostgreSQL tells NULL from an empty text`() {
+        read("1,,\"\"\n2, c ,\"x\ny\"\"\"\n3,C:\\new\\,\\N\n", as: .postgresCSV).expectClean(
+            #"1={"1":"1","2":null,"3":""}"#, #"2={"1":"2","2":" c ","3":"x\ny\""}"#,
+            #"3={"1":"3","2":"C:\\new\\","3":"\\N"}"#)
+    }
+
     @Test(arguments: ["id\tmemo\n1\t\\N\n", "id,memo\n1,\\N\n", "id\tmemo\n1\tNULL\n"])
     func `a NULL is never stored as text unasked`(text: String) {
         Reading(text) { $0.key = "id" }.expectDoubt(line: 2, "--dialect postgres")
@@ -72,7 +78,8 @@ import Testing
 
     @Test(arguments: [
         ("--\n-- PostgreSQL database dump\n--\n", "--dialect postgres"),
-        ("PGDMP\u{1}", "--dialect postgres"), ("-- MySQL dump 10.13\n", "--dialect mysql"),
+        ("PGDMP\u{1}", "--dialect postgres"), ("toc.dat\0", "--dialect postgres"),
+        ("-- MySQL dump 10.13\n", "--dialect mysql"),
     ])
     func `a script or an archive is refused with the way to a table`(text: String, words: String) {
         Reading(text).expectError(line: nil, words)

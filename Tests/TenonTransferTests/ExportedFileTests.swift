@@ -93,6 +93,12 @@ import Testing
         #expect(file == Array("a\t\(cell)\n".utf8))
     }
 
+    @Test func `a total below the lines of a script is doubted`() {
+        let text = "a\t100\nb\t95\nTotal\t195\n"
+        Reading(text) { $0.format = .tsv }.expectDoubt(line: 3, "total")
+        Reading(text) { $0.dialect = .export }.expectClean("a=100", "b=95", "Total=195")
+    }
+
     @Test func `an export that is cut within its last line is refused`() {
         Reading("a\t100\nb\t95") { $0.dialect = .export }.expectError(line: 2, "cut")
     }

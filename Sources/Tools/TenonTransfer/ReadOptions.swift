@@ -10,6 +10,8 @@ package struct ReadOptions: Sendable {
         case plain
         /// The text format of PostgreSQL's `COPY`.
         case postgres
+        /// The CSV format of PostgreSQL's `COPY`: an empty cell without quotes is NULL.
+        case postgresCSV = "postgres-csv"
         /// MySQL's `INTO OUTFILE` without quotes.
         case mysql
         /// MySQL's `INTO OUTFILE` with commas, and with `ENCLOSED BY '"'`.

@@ -19,8 +19,11 @@ package struct RecordReader {
         ([0xD0, 0xCF, 0x11, 0xE0], "the file is a workbook: save the table as CSV"),
         (Array("--\n-- PostgreSQL database".utf8), postgresDump),
         (Array("PGDMP".utf8), postgresDump),
-        (Array("PGCOPY\n".utf8), postgresDump), (Array("-- MySQL dump".utf8), mysqlDump),
-        (Array("-- MariaDB dump".utf8), mysqlDump), (Array("/*M!999999".utf8), mysqlDump),
+        (Array("toc.dat\0".utf8), postgresDump),
+        (Array("PGCOPY\n".utf8), postgresDump),
+        (Array("-- MySQL dump".utf8), mysqlDump),
+        (Array("-- MariaDB dump".utf8), mysqlDump),
+        (Array("/*M!999999".utf8), mysqlDump),
         (Array("SQLite format 3\0".utf8), "the file is a database of SQLite: save a table as CSV"),
         (Array("REDIS00".utf8), "the file is a snapshot of Redis: save its keys as JSON"),
     ]

@@ -30,8 +30,8 @@ struct FileOptions: ParsableArguments {
     @Option(
         help: """
             export: backslashes escape, as in a TSV export. quoted: quotes enclose cells. \
-            plain: both are text. postgres: COPY. mysql: INTO OUTFILE. mysql-csv: the same with \
-            commas and quotes. mysql-batch: mysql --batch.
+            plain: both are text. postgres, postgres-csv: COPY. mysql: INTO OUTFILE. \
+            mysql-csv: the same with commas and quotes. mysql-batch: mysql --batch.
             """)
     var dialect: ReadOptions.Dialect?
     @Flag(inversion: .prefixedNo, help: "State whether the table has a header.")

@@ -31,7 +31,8 @@ struct ImportSource {
     /// Nil if no key needs a search.
     private var keys: SeenKeys?
     private var repeats = 0
-    private var doubts = 0
+    /// The latest doubt of a check. It is not printed yet, because the last one becomes the error.
+    private var lastDoubt: String?
     private var rejected = 0
     /// The number of records so far, including the skipped ones.
     private(set) var read = 0
@@ -50,6 +51,19 @@ struct ImportSource {
 
     /// Returns the next record; nil at the end of the file.
     mutating func next() async throws(InputError) -> ImportBatch.Record? {
+        do {
+            if let record = try await nextRecord() { return record }
+        } catch {
+            printLastDoubt()
+            throw error
+        }
+        if repeats > 1 { note("note: \(repeats) of \(read) records repeat a key") }
+        if let lastDoubt { throw InputError("\(lastDoubt); nothing is written") }
+        if read == 0 { note("note: the file has no records") }
+        return nil
+    }
+
+    private mutating func nextRecord() async throws(InputError) -> ImportBatch.Record? {
         while true {
             while let finding = findings.popFirst() {
                 if let record = try take(finding) { return record }
@@ -58,18 +72,11 @@ struct ImportSource {
                 findings = try reader.resume()[...]
                 continue
             }
-            guard !isAtEnd else { break }
+            guard !isAtEnd else { return nil }
             let piece = try await input.nextPiece()
             isAtEnd = piece.isEmpty
             findings = try reader.read(piece)[...]
         }
-        guard doubts == 0 else {
-            throw InputError(
-                "the file is doubtful, so nothing is written: see the lines above"
-                    + (repeats == 0 ? "" : "; \(repeats) of \(read) records repeat a key"))
-        }
-        if read == 0 { note("note: the file has no records") }
-        return nil
     }
 
     /// Throws an error if records were bad, and none was good.
@@ -153,8 +160,12 @@ struct ImportSource {
 
     private mutating func doubt(line: Int, _ text: String) throws(InputError) {
         guard pass == .check else { throw InputError("line \(line): \(text)") }
-        doubts += 1
-        note("error: line \(line): \(text)")
+        printLastDoubt()
+        lastDoubt = "line \(line): \(text)"
+    }
+
+    private func printLastDoubt() {
+        if let lastDoubt { note("error: \(lastDoubt)") }
     }
 
     private func note(_ text: String) {

@@ -60,6 +60,9 @@ struct ExportedTSVParser: RecordParser {
         if cells.contains(where: { $0.first == .space || $0.last == .space }) {
             doubt(.spaces, "a cell has spaces around it", "use --trim")
         }
+        if Row(cells: cells).hasTotalLabel {
+            doubt(.note, "the line looks like a total", "remove it")
+        }
         if record.key.isEmpty { doubt(.emptyKey, "the line has the empty key", quoted) }
         if text.starts(with: TextDecoder.mark) {
             doubt(.invisible, "the key begins with a byte order mark", quoted)

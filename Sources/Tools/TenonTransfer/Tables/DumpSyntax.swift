@@ -4,8 +4,8 @@
 struct DumpSyntax {
     /// The advice for a file that has a sign of a dump.
     static let advice =
-        "name its writer with --dialect postgres, --dialect mysql, --dialect mysql-csv or "
-        + "--dialect mysql-batch"
+        "name its writer with --dialect postgres, --dialect postgres-csv, --dialect mysql, "
+        + "--dialect mysql-csv or --dialect mysql-batch"
 
     private static let postgresEscapes = escapes("b\u{8}f\u{C}n\nr\rt\tv\u{B}")
     private static let mysqlEscapes = escapes("0\0b\u{8}n\nr\rt\tZ\u{1A}")
@@ -20,21 +20,29 @@ struct DumpSyntax {
     let keepsCarriageReturns: Bool
     /// The unquoted cell that stands for NULL.
     let null: [UInt8]
-    private let escapes: [UInt8: UInt8]
+    /// The meaning of each letter behind a backslash; nil if backslashes are text.
+    private let escapes: [UInt8: UInt8]?
+
+    /// Whether a backslash takes the meaning of the next character away.
+    var hasEscapes: Bool { escapes != nil }
 
     /// Returns nil for the dialects that no database writes.
     init?(_ dialect: ReadOptions.Dialect) {
-        guard ![.export, .quoted, .plain].contains(dialect) else { return nil }
-        hasQuotes = dialect == .mysqlCSV
+        switch dialect {
+        case .export, .quoted, .plain: return nil
+        case .postgres: (null, escapes) = (Self.escapedNull, Self.postgresEscapes)
+        case .postgresCSV: (null, escapes) = ([], nil)
+        case .mysql, .mysqlCSV: (null, escapes) = (Self.escapedNull, Self.mysqlEscapes)
+        case .mysqlBatch: (null, escapes) = (Self.wordNull, Self.mysqlEscapes)
+        }
+        hasQuotes = dialect == .postgresCSV || dialect == .mysqlCSV
         delimiter = hasQuotes ? .comma : .tab
         keepsCarriageReturns = dialect == .mysql || dialect == .mysqlBatch
-        null = dialect == .mysqlBatch ? Self.wordNull : Self.escapedNull
-        escapes = dialect == .postgres ? Self.postgresEscapes : Self.mysqlEscapes
     }
 
     /// Returns the bytes of a cell; nil if it has an escape that the database does not write.
     func unescape(_ cell: [UInt8]) -> [UInt8]? {
-        guard cell.contains(.backslash) else { return cell }
+        guard let escapes, cell.contains(.backslash) else { return cell }
         var output: [UInt8] = []
         var rest = cell[...]
         while let byte = rest.popFirst() {

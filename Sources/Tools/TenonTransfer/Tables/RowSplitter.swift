@@ -40,7 +40,7 @@ struct Row {
 }
 
 /// Cuts a stream into rows and cells. Source: RFC 4180, with any delimiter and any line end.
-/// In a dump, a backslash takes the meaning of the next character away.
+/// In most dumps, a backslash takes the meaning of the next character away.
 struct RowSplitter {
     /// The largest number of cells in a row, as in a spreadsheet.
     private static let cellsMax = 16_384
@@ -86,7 +86,7 @@ struct RowSplitter {
                 row.line = line
             }
             rowBytes += 1
-            if dump != nil, takeAsDump(byte) { continue }
+            if dump?.hasEscapes == true, takeAsDump(byte) { continue }
             if place == .quoted {
                 if byte == .quote { place = .afterQuote } else { cell.append(byte) }
                 if byte.isLineEnd { row.spansLines = true }
