@@ -11,6 +11,12 @@ import Testing
         #expect(try AccessRule(text: text).text == text)
     }
 
+    @Test func `a JSON array in a rule is a tuple`() throws {
+        let rule = try AccessRule(text: #"accounts:["sum", "a  b"] read"#)
+        #expect(rule.prefix == "\u{2}sum\0\u{2}a  b\0")
+        #expect(try AccessRule(text: "accounts:%5b1] read").text == "accounts:%5b1] read")
+    }
+
     @Test(arguments: [
         "", "accounts", "accounts:a b read", "accounts:%f read", "accounts:%+1 read",
         "accounts read,", "accounts all",

@@ -46,7 +46,7 @@ extension AccessCommand {
         @Argument(help: "The name in the client's certificate.") var principal: NameArgument
         @Argument(help: "The kind of access.") var verb: Verb
         @Argument(help: "The keyspace.") var keyspace: String
-        @Argument(help: "The key; %XX stands for any byte.") var key = ""
+        @Argument(help: "The key or tuple; %XX stands for any byte.") var key = ""
         @Flag(help: "Print JSON.") var json = false
 
         func run() async throws {

@@ -23,8 +23,8 @@ extension AuditCommand {
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var range: RecordRange
         @Option(help: "Print only the events of this principal.") var principal: String?
-        @Option(help: "Print only the events with this key; %XX stands for any byte.") var key:
-            String?
+        @Option(help: "Print only the events with this key or tuple; %XX stands for any byte.")
+        var key: String?
         @Option(help: "Print only the events with this verb, such as login or put.") var verb:
             String?
         @Flag(help: "Print only denials.") var denied = false

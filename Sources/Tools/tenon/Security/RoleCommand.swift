@@ -12,7 +12,8 @@ struct RoleCommand: AsyncParsableCommand {
         abstract: "Create, alter and drop roles.",
         discussion: """
             A rule has the form 'KEYSPACE:PREFIX VERBS'. The keyspace * stands for all keyspaces. \
-            Without a prefix, the rule covers all keys. In a prefix, %XX stands for any byte.
+            Without a prefix, the rule covers all keys. In a prefix, %XX stands for any byte. A \
+            JSON array is a tuple.
 
             VERBS
               read    gets, and conditions of writes
@@ -129,13 +130,18 @@ struct RoleDefinition: ParsableArguments {
 extension AccessRule {
     init(text: String) throws {
         let words = text.split(separator: " ")
+        // Only a tuple can contain spaces.
         let place =
-            words.first?.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false) ?? []
-        guard words.count == 2, let prefix = Bytes(escaped: place.count == 2 ? place[1] : "") else {
+            (words.count < 2 ? "" : text[words[0].startIndex..<words[words.count - 2].endIndex])
+            .split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
+        let written = place.count == 2 ? place[1] : ""
+        guard words.count == 2 || TupleKey(argument: written)?.parts.isEmpty == false,
+            let verbs = words.last, let prefix = Bytes(escaped: written)
+        else {
             throw ValidationError(
                 "Write 'KEYSPACE:PREFIX VERBS', with %20 for a space and %25 for %.")
         }
-        let named = words[1].split(separator: ",", omittingEmptySubsequences: false).map {
+        let named = verbs.split(separator: ",", omittingEmptySubsequences: false).map {
             Verb(argument: String($0))
         }
         guard !named.contains(nil) else {
