@@ -167,6 +167,8 @@ class Callgrind:
                 self.nodes.append(subprocess.Popen(self.counted(name) + words, stderr=log))
         self.run(TENON, "put", "ready", "yes", "--timeout", "300s")
         if self.is_spread:
+            # These loads take the whole keyspace, which must be empty.
+            self.run(TENON, "delete", "ready", "--timeout", "300s")
             eventually(self.are_leaders_spread, 600, what="the leaders are spread", pause=2)
         else:
             # The pages of the table's index are read once, and then stay in the cache.

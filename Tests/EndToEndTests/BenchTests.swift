@@ -32,6 +32,11 @@ struct BenchTests {
                 arguments: bench + ["--workload", "put", "--seconds", "0.1", "--keep-keys"])
             #expect(lasting.exitCode == 2 && lasting.errors.contains("without keys"))
             #expect(try await cluster.succeed("scan") == "sh/0000000000000000\t100\n")
+
+            try await cluster.succeed("keyspace", "ttl", "default", "1h")
+            let expiring = try await cluster.tenon(
+                arguments: bench + ["--workload", "get", "--seconds", "0.1"])
+            #expect(expiring.exitCode == 2 && expiring.errors.contains("default TTL"))
         }
     }
 

@@ -90,7 +90,8 @@ class Service(unittest.TestCase):
 
         # Flushes and compactions need system calls that the unit could forbid.
         crashed = self.process()
-        self.host("tenon bench --workload put --clients 32 --value-size 10000 --seconds 10")
+        load = "--workload put --clients 32 --value-size 10000 --seconds 10"
+        self.host(f"tenon bench {load} --keep-keys --key-prefix bench/")
         self.assertEqual(self.process(), crashed)
         self.assertTrue(list((self.folder / "var/lib/tenon").rglob("*.table")))
         self.host(f"kill -KILL {crashed}")

@@ -6,6 +6,7 @@ import TenonCore
 import TenonLocalCluster
 import TenonTerminal
 import TenonText
+import TenonWire
 
 /// The operations of a benchmark's clients.
 enum BenchWorkload: String, ExpressibleByArgument, CaseIterable, Sendable {
@@ -233,7 +234,18 @@ struct Bench: AsyncParsableCommand {
         }
     }
 
+    private func refuseDefaultLifetime(_ client: TenonClient) async throws {
+        let directory = try await client.describeAtLeader()
+        guard let id = directory.keyspace(named: keyspace)?.id,
+            directory.safeguards[id].defaultLifetime != nil
+        else { return }
+        throw InputError(
+            "the keyspace has a default TTL, so expired values would count as wrong: choose "
+                + "another --keyspace")
+    }
+
     private func measure(_ client: TenonClient) async throws {
+        try await refuseDefaultLifetime(client)
         let prefix = try form.key(keyPrefix, "--key-prefix").tenonBytes
         let space = client.keyspace(keyspace)
         let job = BenchJob(

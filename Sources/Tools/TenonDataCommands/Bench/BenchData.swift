@@ -23,7 +23,7 @@ struct BenchData: Sendable {
     /// Keeps the stock of the room true for a run that writes values of its size.
     ///
     /// - Parameter fills: whether the run reads, so that all keys must exist. A sample cannot show
-    ///   this, because a short run of puts leaves a few gaps. It shows keys that have expired.
+    ///   this, because a short run of puts leaves a few gaps. It shows keys that were deleted.
     func prepare(_ room: BenchRoom, fills: Bool) async throws {
         var stock = try await room.stock()
         if let size = stock?.valueSize, size != keys.valueSize {

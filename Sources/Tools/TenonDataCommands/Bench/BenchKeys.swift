@@ -8,7 +8,7 @@ struct BenchKeys: Hashable, Sendable {
     /// The size of each value, in bytes.
     let valueSize: Int
     /// The prefix of all keys.
-    private let prefix: [UInt8]
+    let prefix: [UInt8]
 
     init(count: UInt64, valueSize: Int, prefix: Bytes = "") {
         self.count = count

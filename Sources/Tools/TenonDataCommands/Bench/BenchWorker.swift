@@ -63,6 +63,8 @@ struct BenchWorker {
     private let plan: BenchPlan
     private let keyspace: Keyspace
     private let number: Int
+    /// The end of the benchmark's keys. A scan must not read the keys of others behind it.
+    private let scanEnd: Bytes?
     private var random: SeededGenerator
     private var result = Result()
     /// The number of the last write. Each client has its own range, so the numbers are unique
@@ -73,6 +75,7 @@ struct BenchWorker {
         self.plan = plan
         self.keyspace = keyspace
         self.number = number
+        scanEnd = Bytes(plan.keys.prefix).prefixRange.to
         random = SeededGenerator(seed: seed)
         sequence = UInt64(number + 1) << 40
         result.latencies.reserveCapacity(256)
@@ -174,7 +177,7 @@ struct BenchWorker {
 
     private mutating func scan(_ place: UInt64) async throws(TenonError) {
         let page = try await keyspace.firstItems(
-            of: ScanRange(from: plan.keys.key(place)), limit: BenchWorker.scanLimit)
+            of: ScanRange(from: plan.keys.key(place), to: scanEnd), limit: BenchWorker.scanLimit)
         // Key 0 is the smallest key, so a scan from there finds at least one key.
         if page.items.isEmpty, place == 0 { result.mismatches += 1 }
     }
