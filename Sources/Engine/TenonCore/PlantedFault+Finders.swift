@@ -34,6 +34,7 @@
             case .batchSkipsRules, .batchSharesOutcome: true
             case .sharedRoundIgnoresTerm, .formerLeaderStaysShared, .absentFollowerStaysShared: true
             case .timersIgnoreLoad: true
+            case .readSplitsRealTime: true
             case .missingFilterDenies, .pagesBeforeUpgrade, .deadSpanHidesWrite: true
             case .archiveUnchecked, .archiveOutlivesKey, .slowLineEndsSnapshots: true
             case .sideRequestsUnbounded, .sessionsUnshared, .locksUnshared, .refusedPartAwaited,

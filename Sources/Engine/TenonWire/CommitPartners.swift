@@ -5,9 +5,10 @@ package import TenonCore
 /// A stale read that includes such a commit must read the other tablet at least at that version.
 /// All other tablets may be older, so an idle tablet holds no stale read back.
 package struct CommitPartners: Hashable, Sendable {
-    /// A tablet, and the version of the newest shared commit.
+    /// A tablet, with its generation and the version at the newest shared commit.
     package struct Partner: Hashable, Sendable {
         package let tablet: TabletID
+        package fileprivate(set) var generation: Generation
         package fileprivate(set) var version: Timestamp
     }
 
@@ -22,13 +23,16 @@ package struct CommitPartners: Hashable, Sendable {
     /// Creates the list of a replica that has not seen the commits up to `unknownThrough` happen.
     package init(unknownThrough: Timestamp) { self.unknownThrough = unknownThrough }
 
-    /// Notes a commit at `version` in which `tablet` has taken part.
-    package mutating func note(_ tablet: TabletID, at version: Timestamp) {
+    /// Notes a commit at `version` in which `other` has taken part.
+    package mutating func note(_ other: Participant, at version: Timestamp) {
+        let (tablet, generation) = (other.tablet, other.generation)
         let index = known.firstPlace { $0.tablet >= tablet }
         if index < known.count, known[index].tablet == tablet {
+            known[index].generation = max(known[index].generation, generation)
             known[index].version = max(known[index].version, version)
         } else if known.count < Self.countMax {
-            known.insert(Partner(tablet: tablet, version: version), at: index)
+            known.insert(
+                Partner(tablet: tablet, generation: generation, version: version), at: index)
         } else {
             unknownThrough = known.reduce(max(unknownThrough, version)) { max($0, $1.version) }
             known = []
@@ -37,20 +41,24 @@ package struct CommitPartners: Hashable, Sendable {
 }
 
 extension CommitPartners: WireValue {
-    /// Layout: unknown through 8 · count 4 · (tablet 8 · version 8)…
+    /// Layout: unknown through 8 · count 4 · (tablet 8 · generation 8 · version 8)…
     package func encode(to writer: inout ByteWriter) {
         writer.identifier(unknownThrough)
         writer.uint32(UInt32(known.count))
         for partner in known {
             writer.identifier(partner.tablet)
+            writer.identifier(partner.generation)
             writer.identifier(partner.version)
         }
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
         unknownThrough = try reader.identifier(Timestamp.self)
-        for _ in 0..<(try reader.count("partners", itemBytes: 16, atMost: Self.countMax)) {
-            note(try reader.identifier(TabletID.self), at: try reader.identifier(Timestamp.self))
+        for _ in 0..<(try reader.count("partners", itemBytes: 24, atMost: Self.countMax)) {
+            let other = Participant(
+                tablet: try reader.identifier(TabletID.self),
+                generation: try reader.identifier(Generation.self))
+            note(other, at: try reader.identifier(Timestamp.self))
         }
     }
 }

@@ -8,13 +8,16 @@ package import TenonCore
 package struct CutRequest: Hashable, Sendable {
     /// Holds the writes of the keys back, from a probe until its check.
     package struct Pause: Hashable, Sendable {
-        /// A random number, which the probe and the check share.
-        package var id: UInt64
+        /// A random number, which all requests of a search share.
+        package var search: UInt64
+        /// The number of the pause within the search, which a probe and its check share.
+        package var number: UInt32
         /// The time after which the pause ends without a check. The leader may choose less.
         package var milliseconds: UInt32
 
-        package init(id: UInt64, milliseconds: UInt32) {
-            self.id = id
+        package init(search: UInt64, number: UInt32, milliseconds: UInt32) {
+            self.search = search
+            self.number = number
             self.milliseconds = milliseconds
         }
     }
@@ -43,7 +46,8 @@ package struct CutRequest: Hashable, Sendable {
 
 extension CutRequest: WireValue {
     /// Layout: count 4 · keys · ranges · staleness · (flag 1, since 8) · (flag 1, at 8) ·
-    /// (flag 1, pause 8 · milliseconds 4) · (flag 1, held page) · (flag 1, released page).
+    /// (flag 1, search 8 · number 4 · milliseconds 4) · (flag 1, held page) ·
+    /// (flag 1, released page).
     package func encode(to writer: inout ByteWriter) {
         writer.uint32(UInt32(keys.count))
         for key in keys { writer.lengthPrefixed(key) }
@@ -53,7 +57,8 @@ extension CutRequest: WireValue {
         writer.optional(at)
         writer.flag(pause != nil)
         if let pause {
-            writer.uint64(pause.id)
+            writer.uint64(pause.search)
+            writer.uint32(pause.number)
             writer.uint32(pause.milliseconds)
         }
         writer.optional(heldPage)
@@ -71,24 +76,31 @@ extension CutRequest: WireValue {
         since = try reader.optionalTimestamp()
         at = try reader.optionalTimestamp()
         if try reader.flag("pause") {
-            pause = Pause(id: try reader.uint64(), milliseconds: try reader.uint32())
+            pause = Pause(
+                search: try reader.uint64(), number: try reader.uint32(),
+                milliseconds: try reader.uint32())
         }
         guard staleness == .none || since == nil && pause == nil else {
             throw .malformed("a stale cut with a check or a pause")
         }
         heldPage = try reader.optionalPage()
         releasedPage = try reader.optionalPage()
+        // Only the right to scan may hold the history.
+        guard heldPage == nil || !ranges.isEmpty else { throw .malformed("a hold without a range") }
     }
 }
 
 /// The answer to a ``CutRequest``.
 package struct CutAnswer: Hashable, Sendable {
-    /// The version up to which the keys are final, and the age of the replica.
+    /// The version up to which the keys are final, and its age. A probe with a bound for the age
+    /// gets the replica's last version, which is final only if the keys are steady.
     package var point: ReadPoint
     /// Whether no open transaction writes the keys. For a check, also whether they are unchanged.
     package var isSteady: Bool
     /// The lowest version that the tablet can read.
     package var floor: Timestamp
+    /// Whether the replica knows a leader.
+    package var hasLeader = true
     /// The transactions that this replica shares with other tablets. Only a stale probe has them.
     package var partners = CommitPartners(unknownThrough: .zero)
 
@@ -100,11 +112,12 @@ package struct CutAnswer: Hashable, Sendable {
 }
 
 extension CutAnswer: WireValue {
-    /// Layout: read point · steady 1 · floor 8 · partners.
+    /// Layout: read point · steady 1 · floor 8 · leader 1 · partners.
     package func encode(to writer: inout ByteWriter) {
         point.encode(to: &writer)
         writer.flag(isSteady)
         writer.identifier(floor)
+        writer.flag(hasLeader)
         partners.encode(to: &writer)
     }
 
@@ -112,6 +125,7 @@ extension CutAnswer: WireValue {
         point = try ReadPoint(from: &reader)
         isSteady = try reader.flag("steady")
         floor = try reader.identifier(Timestamp.self)
+        hasLeader = try reader.flag("leader")
         partners = try CommitPartners(from: &reader)
     }
 }

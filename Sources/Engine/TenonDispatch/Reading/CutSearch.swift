@@ -3,7 +3,7 @@ package import TenonWire
 
 /// The search for versions at which keys in several tablets are from one instant (Rule S16).
 ///
-///     var search = CutSearch(of: parts, for: goal, staleness: staleness, id: random)
+///     var search = CutSearch(of: parts, for: goal, staleness: staleness, among: all, id: random)
 ///     while search.versions == nil {
 ///         …                               // send each of search.requests to its part's tablet
 ///         search.take(answers, after: time)
@@ -64,6 +64,7 @@ package struct CutSearch: Sendable {
     private let goal: Goal
     private let staleness: Staleness
     private let needsOneVersion: Bool
+    private let tablets: [TabletDescriptor]
     private var pause: CutRequest.Pause
     /// The versions that the present round confirms; nil during a round of probes.
     private var candidates: [Timestamp]?
@@ -71,13 +72,19 @@ package struct CutSearch: Sendable {
 
     /// - Parameters:
     ///   - parts: at least one, in the order of keys.
+    ///   - tablets: all tablets of the directory from which the parts come. With them, commits in
+    ///     tablets without a part hold no stale search back.
     ///   - id: a random number.
-    package init(of parts: [Part], for goal: Goal, staleness: Staleness = .none, id: UInt64) {
+    package init(
+        of parts: [Part], for goal: Goal, staleness: Staleness = .none,
+        among tablets: [TabletDescriptor] = [], id: UInt64
+    ) {
         precondition(!parts.isEmpty, "a search without keys")
         self.parts = parts
         self.goal = goal
         self.staleness = staleness
-        pause = CutRequest.Pause(id: id, milliseconds: 0)
+        self.tablets = tablets.isEmpty ? parts.map(\.tablet) : tablets
+        pause = CutRequest.Pause(search: id, number: 0, milliseconds: 0)
         heldPages = parts.map { _ in nil }
         switch goal {
         case .read: needsOneVersion = false
@@ -92,7 +99,9 @@ package struct CutSearch: Sendable {
 
     /// The versions by keys; nil until the search has ended.
     package var cut: Cut? {
-        versions.map { Cut(zip(parts, $0).map { Cut.Section(lower: $0.tablet.lower, version: $1) }) }
+        versions.map {
+            Cut(zip(parts, $0).map { Cut.Section(lower: $0.tablet.lower, version: $1) })
+        }
     }
 
     /// Takes the answers to ``requests``, in their order.
@@ -105,7 +114,8 @@ package struct CutSearch: Sendable {
             guard isSteady || staleness != .none else { return fail(after: time) }
             versions = candidates
         } else if staleness != .none {
-            let stale = StaleCut(answers, staleness: staleness, needsOneVersion: needsOneVersion)
+            let stale = StaleCut(
+                answers, among: tablets, staleness: staleness, needsOneVersion: needsOneVersion)
             age = stale.age
             guard case .scan = goal else { return versions = stale.versions }
             beginChecks(since: nil, at: stale.versions)
@@ -129,7 +139,7 @@ package struct CutSearch: Sendable {
         // The pause must outlast both rounds, and the commits for which a probe waits.
         let needed = 50 + 6 * time.wholeMilliseconds
         pause.milliseconds = UInt32(clamping: max(needed, 2 * Int(pause.milliseconds)))
-        pause.id &+= UInt64(parts.count)
+        pause.number &+= UInt32(parts.count)
         beginProbes()
     }
 
@@ -157,7 +167,7 @@ package struct CutSearch: Sendable {
         guard failures > 0 else { return request }
         request.pause = pause
         // A tablet can have several parts.
-        request.pause?.id &+= UInt64(index)
+        request.pause?.number &+= UInt32(index)
         return request
     }
 

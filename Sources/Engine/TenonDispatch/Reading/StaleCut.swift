@@ -3,42 +3,80 @@ internal import TenonWire
 
 /// The versions at which a stale read sees only whole transactions (Rule S16).
 ///
-/// A replica is *behind* if another one has a commit with its tablet above its version. Let *V* be
-/// the lowest version of those replicas. If each tablet is read at its own version, but at most at
-/// *V*, a commit up to *V* is in all its tablets, and a later one in none. This needs no leader.
+/// A replica is *behind* if another one may have a commit with its keys above its version. Let *V*
+/// be the lowest version of those replicas. If each tablet is read at its own version, but at most
+/// at *V*, a commit up to *V* is in all its tablets, and a later one in none. This needs no leader.
 ///
 /// If *V* is too old, all tablets are read at the highest version. A leader must then help each
 /// replica that does not reach this version by itself.
 struct StaleCut {
+    /// The writes of this time may be left out to spare the leaders.
+    private static let lossMax = TimeSpan.seconds(1)
+
     /// The version of each probe's keys.
     let versions: [Timestamp]
     let age: ReadAge
 
-    /// - Parameter probes: at least one.
-    init(_ probes: [CutAnswer], staleness: Staleness, needsOneVersion: Bool) {
+    /// - Parameters:
+    ///   - probes: at least one.
+    ///   - tablets: the tablets by which the keys were divided among the probes, and any others of
+    ///     the same directory.
+    init(
+        _ probes: [CutAnswer], among tablets: [TabletDescriptor], staleness: Staleness,
+        needsOneVersion: Bool
+    ) {
         let own = probes.map(\.point.version)
-        let bound = needsOneVersion ? own.min() : Self.lowestVersionBehind(probes)
+        let bound = needsOneVersion ? own.min() : Self.lowestVersionBehind(probes, among: tablets)
         let lowered = own.map { min($0, bound ?? $0) }
-        // No replica knows the age of an older version.
-        let mayLower = staleness == .any && zip(probes, lowered).allSatisfy { $0.floor <= $1 }
-        if lowered != own, mayLower {
-            versions = lowered
-            age = .unknown
+        let highest = probes.reduce(Timestamp.zero) { max($0, $1.point.version, $1.floor) }
+        let oldestAge = ReadAge.oldest(probes.map(\.point.age))
+        if lowered == own, probes.allSatisfy(\.isSteady) {
+            (versions, age) = (own, oldestAge)
+        } else if staleness == .any, zip(probes, lowered).allSatisfy({ $0.floor <= $1 }),
+            !Self.isWorthEntries(probes, from: bound ?? highest, to: highest)
+        {
+            // No replica knows the age of an older version.
+            (versions, age) = (lowered, .unknown)
         } else {
-            versions = lowered == own ? own : own.map { _ in own.max() ?? .zero }
-            age = ReadAge.oldest(probes.map(\.point.age))
+            (versions, age) = (own.map { _ in highest }, oldestAge)
         }
     }
 
-    private static func lowestVersionBehind(_ probes: [CutAnswer]) -> Timestamp? {
+    private static func lowestVersionBehind(
+        _ probes: [CutAnswer], among tablets: [TabletDescriptor]
+    )
+        -> Timestamp?
+    {
         guard !isPlanted(.staleCutIgnoresPartners) else { return nil }
+        var generations: [TabletID: Generation] = [:]
+        for tablet in tablets { generations[tablet.id] = tablet.generation }
         var needed: [TabletID: Timestamp] = [:]
-        for partner in probes.flatMap(\.partners.known) {
-            needed[partner.tablet] = max(needed[partner.tablet] ?? .zero, partner.version)
+        var neededOfAll = probes.map(\.partners.unknownThrough).max() ?? .zero
+        // The parts of one tablet share all its commits.
+        for point in probes.map(\.point) {
+            needed[point.tablet] = max(needed[point.tablet] ?? .zero, point.version)
         }
-        let unknown = probes.map(\.partners.unknownThrough).max() ?? .zero
+        for partner in probes.flatMap(\.partners.known) {
+            if let known = generations[partner.tablet], known >= partner.generation {
+                needed[partner.tablet] = max(needed[partner.tablet] ?? .zero, partner.version)
+            } else {
+                // After a split or a merge that the client has missed, it can have any keys.
+                neededOfAll = max(neededOfAll, partner.version)
+            }
+        }
         return probes.map(\.point)
-            .filter { $0.version < max(unknown, needed[$0.tablet] ?? .zero) }
+            .filter { $0.version < max(neededOfAll, needed[$0.tablet] ?? .zero) }
             .map(\.version).min()
+    }
+
+    /// Whether `bound` would hide many writes, and the replicas can reach `highest` at once.
+    /// Otherwise, an idle tablet could hold the read back for the whole retention.
+    private static func isWorthEntries(
+        _ probes: [CutAnswer], from bound: Timestamp, to highest: Timestamp
+    ) -> Bool {
+        let recent = highest.earlier(by: lossMax)
+        let lower = probes.filter { $0.point.version < highest }
+        return bound < recent
+            && lower.allSatisfy { $0.hasLeader && ($0.isSteady || $0.point.version >= recent) }
     }
 }

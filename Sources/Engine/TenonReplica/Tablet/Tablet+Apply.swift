@@ -65,7 +65,9 @@ extension Tablet {
         let element = applying.fetched.elementForApply(of: entry)
         if element.isLoading { reached(.applyNeedsBlocks) }
         guard !element.isLoading, applying.permit.allowsStep else { return nil }
-        machine.collectsChanges = reads.watches.recent != nil || applying.directoryWrites != nil
+        machine.collectsChanges =
+            reads.watches.recent != nil || applying.directoryWrites != nil
+            || !transactions.pauses.isEmpty
         let bytesMax = applying.permit.answerBytesMax(in: store.configuration)
         switch try machine.apply(entry, reads: element.reads, answerBytesMax: bytesMax) {
         case .done(let outcomes):
@@ -89,6 +91,7 @@ extension Tablet {
     /// Takes the changes and events of the commands that were just applied.
     private func noteStep(into output: inout TabletOutput) {
         noteChanges()
+        noteChangesInPauses()
         applying.directoryWrites?.add(machine.changes)
         noteDueValues()
         noteTransactionEvents(into: &output)

@@ -12,6 +12,8 @@ struct LockWait {
     let closedSince: Instant?
     /// The version at which the read is answered; nil until the first locks are released.
     var version: Timestamp?
+    /// The number of pauses that the read has begun, up to a small bound.
+    var pauseCount: UInt8 = 0
 }
 
 /// Reads that meet the lock of an open transaction (Rule S10).
@@ -84,13 +86,17 @@ extension Tablet {
             read.lockWait?.version = machine.lastVersion
             return true
         }
-        var wait = LockWait(metAt: read.lockWait?.metAt ?? machine.lastVersion, closedSince: nil)
+        var wait = read.lockWait ?? LockWait(metAt: machine.lastVersion, closedSince: nil)
+        wait.version = nil
+        // Other participants can be farther away than any replica, so each pause is longer.
+        let span =
+            (LockQueue.turnTime + raft.roundTrips.longestLag * 3) * (1 << Int(wait.pauseCount))
         // A transaction that stays open causes only one pause.
-        let span = LockQueue.turnTime + raft.roundTrips.longestLag * 3
         if lowest > wait.metAt, beginPause(of: owner, for: keys, lasting: span) {
-            wait.metAt = machine.lastVersion
+            wait.pauseCount = min(wait.pauseCount + 1, 4)
         }
         if transactions.pauses.contains(owner) {
+            wait.metAt = machine.lastVersion
             let awaited = machine.locks.holders(against: keys).sorted()
             transactions.pauses.note(awaited: awaited, by: owner)
             transactions.queue.locksChanged()

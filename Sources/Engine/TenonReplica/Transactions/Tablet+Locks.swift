@@ -30,7 +30,7 @@ extension Tablet {
     var mayMeetLocks: Bool {
         machine.hasOpenTransactions || !transactions.queue.isEmpty
             || transactions.splitPause.until != nil || !transactions.proposed.isEmpty
-            || !transactions.pauses.isIdle
+            || !transactions.pauses.isEmpty
     }
 
     /// Accepts a write whose keys are free. A prepare claims them until its entry is applied.
@@ -107,7 +107,7 @@ extension Tablet {
             reached(.appendAwaitsEarlierOne)
             return [earlier]
         }
-        guard !transactions.pauses.isIdle else { return nil }
+        guard !transactions.pauses.isEmpty else { return nil }
         return transactions.pauses.delay(locked.request, now: times.lastTurn)
     }
 

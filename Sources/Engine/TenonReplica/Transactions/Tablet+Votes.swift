@@ -33,7 +33,7 @@ extension Tablet {
         transactions.proposed = ProposedLocks()
         transactions.closing = ClosingPools()
         transactions.due = DueValues()
-        transactions.pauses = WritePauses()
+        if !exchange(&transactions.pauses, with: WritePauses()).isIdle { reads.retryLocked() }
         transactions.splitPause.end()
         transactions.queue.locksChanged()
         transactions.lead = term.map { term in
@@ -59,7 +59,7 @@ extension Tablet {
             case .declined(let header): declined.insert(header.id)
             case .committed(let header, let decision):
                 for other in header.participants where other.tablet != id {
-                    transactions.partners.note(other.tablet, at: decision.version)
+                    transactions.partners.note(other, at: decision.version)
                 }
                 transactions.ending.remove(header.id)
                 hasEnded = true

@@ -114,7 +114,7 @@ extension Tablet {
             guard released < Tablet.bytesReleasedPerTurn else { return output.wantsTurn = true }
             let write = pending.held.removeFirst()
             released += write.command.count
-            awaitBlocks(write, into: &output)
+            if !waitsForPause(write, into: &output) { awaitBlocks(write, into: &output) }
         }
     }
 
