@@ -40,5 +40,6 @@ package enum WorkloadCatalogue {
         (PaydayWorkload.name, { PaydayWorkload($0) }),
         (BookingWorkload.name, { BookingWorkload($0) }),
         (AppendWorkload.name, { AppendWorkload($0) }),
+        (InstantWorkload.name, { InstantWorkload($0) }),
     ]
 }

@@ -270,7 +270,8 @@
                 "transactions"
             case .purgeDropsNeededTombstone, .purgePassesFloor, .garbageIgnored: "aging"
             case .shareIgnoresHolders, .sumWrittenEarly: "payday"
-            case .readPassesAppend, .appendKeepsVote: "appends"
+            case .readPassesAppend, .appendKeepsVote, .appendPassesEarlierOne: "appends"
+            case .cutUnchecked, .staleCutIgnoresPartners: "instants"
             case .splitWhileOpen: "participants"
             case .additionDropsLifetime, .poolDropsLifetime, .watchKeepsWriteOrder: "merged-ledgers"
             case .phantomPasses, .rangeLocksLeftOut: "phantoms"
@@ -288,7 +289,8 @@
             case .stuckMoveStays: [.movesEnd]
             case .purgeDropsNeededTombstone, .purgePassesFloor: [.recordsExact]
             case .garbageIgnored: [.garbageGoes]
-            case .readPassesAppend, .appendKeepsVote: [.appendOrder]
+            case .readPassesAppend, .appendKeepsVote, .appendPassesEarlierOne: [.appendOrder]
+            case .cutUnchecked, .staleCutIgnoresPartners: [.oneInstant]
             case .refusedInMemory, .commitForgottenEarly, .sessionForgetsNo, .sharedLocksLeftOut,
                 .readPassesLock, .splitWhileOpen:
                 [.noCycles, .bankTotal]

@@ -29,8 +29,8 @@ struct CombinedDrawing {
     private static let distances: [Choice] = [
         (.roundTripMilliseconds, 20, [30, 120, 300]), (.rerouteMilliseconds, 50, [700, 3_000]),
     ]
-    /// The appends have a generator of their own.
-    private static let workloads: [Choice] = Setting.workloads.dropLast().map { ($0, 40, [1]) }
+    /// The appends and the instants have a generator of their own.
+    private static let workloads: [Choice] = Setting.workloads.dropLast(2).map { ($0, 40, [1]) }
 
     private static let lines: [Choice] = [
         (.lineKilobits, 100, [2_000, 5_000]), (.bufferMilliseconds, 70, [5, 200, 1_000]),
@@ -62,6 +62,10 @@ struct CombinedDrawing {
         }
         var appends = SeededGenerator(seed: seed ^ 0x0A99_E2D5)
         if appends.happens(percent: 30) { setting[.appends] = 1 }
+        if appends.happens(percent: 30) { setting[.instants] = 1 }
+        if setting[.appends] ?? setting[.instants] != nil, appends.happens(percent: 60) {
+            setting[.skewMilliseconds] = 200
+        }
         var scenario = base.with(setting)
         drawing.addFaults(to: &scenario)
         var file = drawing.file(of: scenario)

@@ -40,10 +40,20 @@ extension ScenarioCatalogue {
         var scenario = merges
         scenario.name = "appends"
         scenario.summary = "Appends beside scans, watches, backups, restores, splits and merges."
-        scenario.mix.weights += [(.clockDrift, 4)]
+        scenario.mix.weights += [(.clockDrift, 4), (.oneWay, 6), (.slow, 4), (.handOver, 4)]
         (scenario.tabletCount, scenario.span) = (3, .seconds(8))
         scenario.workloads = [AppendWorkload.name]
-        return scenario.with(Setting([.mergeMilliseconds: 600, .innerCuts: 1]))
+        return scenario.with(
+            Setting([.mergeMilliseconds: 600, .innerCuts: 1, .skewMilliseconds: 200]))
+    }()
+
+    static let instants: Scenario = {
+        var scenario = appends
+        scenario.name = "instants"
+        scenario.summary = "Reads over tablets that split and merge, while the clocks disagree."
+        (scenario.workloads, scenario.operationsPerSecond) = ([InstantWorkload.name], 700)
+        return scenario.with(
+            Setting([.mergeMilliseconds: 1_500, .innerCuts: 1, .skewMilliseconds: 200]))
     }()
 
     static let collectors: Scenario = {

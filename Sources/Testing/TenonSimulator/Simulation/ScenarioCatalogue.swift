@@ -10,7 +10,7 @@ package enum ScenarioCatalogue {
         splitSessions, cities, leases, stale, elsewhere, learners, witness, payday,
         keyspaces, absences, scans, evictions, borders, stalls,
         backlogs, revocations, safeguards, transactions, participants, aging, phantoms,
-        merges, mergedLedgers, collectors,
+        merges, mergedLedgers, collectors, instants,
     ]
 
     /// The scenarios that take no turns. A new scenario here leaves all seeds unchanged.

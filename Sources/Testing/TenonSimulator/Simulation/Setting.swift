@@ -97,8 +97,10 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case roundTripMilliseconds = "round-trip-ms"
     /// The time after which each of these round trips changes, in ms.
     case rerouteMilliseconds = "reroute-ms"
+    /// The largest error of clocks that keep changing, in ms; see ``ClockSkewer``.
+    case skewMilliseconds = "skew-ms"
     /// 1 adds the workload of this name.
-    case lifetimes, stale, ledger, payday, bookings, exports, appends
+    case lifetimes, stale, ledger, payday, bookings, exports, appends, instants
 }
 
 /// The changed dimensions of a scenario. The seed draws most settings. Replay files contain the
@@ -140,7 +142,7 @@ package struct Setting: Hashable, Sendable, CustomStringConvertible {
 extension Setting {
     /// The dimensions that add the workload of their name.
     static let workloads: [Dimension] = [
-        .lifetimes, .stale, .ledger, .payday, .bookings, .exports, .appends,
+        .lifetimes, .stale, .ledger, .payday, .bookings, .exports, .appends, .instants,
     ]
 
     var hasInnerCuts: Bool { self[.innerCuts] == 1 && self[.keyBytes] == nil }

@@ -133,18 +133,7 @@ package final class Simulation {
         injector.begin()
         upgrader?.finish(before: cluster.now + scenario.span)
         RepairOutages(injector, scenario, seed: report.seed)?.begin()
-        if let pause = scenario.setting[.mergeMilliseconds] {
-            let cut = scenario.setting.hasInnerCuts ? rooms : []
-            Merger(cluster, pauseMax: pause, cutting: cut, seed: report.seed).run(
-                until: cluster.now + scenario.span)
-        }
-        if let pause = scenario.setting[.liftMilliseconds] {
-            RuleLifter(cluster, pauseMax: pause, seed: report.seed).run(
-                until: cluster.now + scenario.span)
-        }
-        if scenario.hasGateTester {
-            GateTester(checker, seed: report.seed).run(until: cluster.now + scenario.span)
-        }
+        runMeddlers(until: cluster.now + scenario.span)
         pass(scenario.span + .milliseconds(1))
         checkLeaders(of: scenario)
         injector.end()
@@ -175,6 +164,21 @@ package final class Simulation {
         if injector.importer.isUsed { checkImports() }
         if let seconds = scenario.setting[.restSeconds] { checkRest(of: .seconds(seconds)) }
         checkWorkloads()
+    }
+
+    /// Starts the actors that change tablets, rules and clocks during the whole load.
+    private func runMeddlers(until end: Instant) {
+        if let pause = scenario.setting[.mergeMilliseconds] {
+            let cut = scenario.setting.hasInnerCuts ? rooms : []
+            Merger(cluster, pauseMax: pause, cutting: cut, seed: report.seed).run(until: end)
+        }
+        if let pause = scenario.setting[.liftMilliseconds] {
+            RuleLifter(cluster, pauseMax: pause, seed: report.seed).run(until: end)
+        }
+        if scenario.hasGateTester { GateTester(checker, seed: report.seed).run(until: end) }
+        if let error = scenario.setting[.skewMilliseconds] {
+            ClockSkewer(cluster, errorMax: error, seed: report.seed).run(until: end)
+        }
     }
 
     /// Starts the nodes, and waits until all tablets serve. Returns false if the run has failed.

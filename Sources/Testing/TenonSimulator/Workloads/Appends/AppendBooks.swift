@@ -21,8 +21,8 @@ struct AppendBooks {
         /// Nil without a known commit.
         var version: Timestamp?
         var hasFailed = false
-        /// The time at which all tablets had applied the commit; nil if the client has given up.
-        var confirmedAt: Instant?
+        /// The time at which the client has learnt of the commit.
+        var acknowledgedAt: Instant?
     }
 
     /// The claim of a reader that `keys` have exactly these entries after `after`, up to `through`.
@@ -64,11 +64,11 @@ struct AppendBooks {
             + "\(wrong.isEmpty ? seen : wrong)"
     }
 
-    /// An append that begins after the confirmation of another one lies behind it.
+    /// An append that begins after the acknowledgement of another one lies behind it.
     private func violationOfRealTime() -> String? {
         let committed = orders.filter { $0.version != nil }
         for earlier in committed {
-            guard let end = earlier.confirmedAt, let version = earlier.version else { continue }
+            guard let end = earlier.acknowledgedAt, let version = earlier.version else { continue }
             let sequences = earlier.keys.map(\.sequence)
             for later in committed where later.sentAt > end && later.version ?? .zero <= version {
                 guard later.keys.contains(where: { sequences.contains($0.sequence) }) else {

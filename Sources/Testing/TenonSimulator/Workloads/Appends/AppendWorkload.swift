@@ -15,8 +15,8 @@ final class AppendWorkload: Workload {
     private struct Running {
         var order: AppendBooks.Order
         var script: ScriptedTransaction
-        /// The keys that the client still reads after the commit, as the library does.
-        var unconfirmed: [Bytes] = []
+        /// The keys that the client still reads after the commit.
+        var unread: [Bytes] = []
     }
 
     let clientCount = AppendWorkload.restorer + 1
@@ -83,7 +83,7 @@ final class AppendWorkload: Workload {
                 among: tablets, newest: newest, isStale: generator.happens(percent: 50))
         }
         if running[place] == nil { begin(at: place, moment) }
-        if let key = running[place]?.unconfirmed.last {
+        if let key = running[place]?.unread.last {
             return WorkloadCall(.get(key: key, at: nil), tablet: parameters.tablet(holding: key))
         }
         return running[place]?.script.nextCall(of: client, moment, &generator)
@@ -153,21 +153,21 @@ final class AppendWorkload: Workload {
     /// Returns nil if the transaction has ended.
     private func continued(_ old: Running, after result: CallResult, _ now: Instant) -> Running? {
         var state = old
-        if let key = state.unconfirmed.popLast() {
+        if let key = state.unread.popLast() {
             if case .answer(.value(let value, _)) = result {
                 let found = value.flatMap { AppendBooks.Entry(key, $0.bytes, at: $0.version) }
                 let keys = KeyInterval(lower: key, upper: key.successor)
                 books.sights.append(
                     .init(reader: "get", keys: keys, entries: found.map { [$0] } ?? []))
-                guard state.unconfirmed.isEmpty else { return state }
-                state.order.confirmedAt = now
+                guard state.unread.isEmpty else { return state }
             }
         } else {
             guard state.script.ended(result, now: now, &generator) else { return state }
             state.order.hasFailed = state.script.operation.result == .fail
             if let version = state.script.operation.version {
                 (state.order.version, newest) = (version, max(newest, version))
-                state.unconfirmed = state.order.keys.map {
+                state.order.acknowledgedAt = now
+                state.unread = state.order.keys.map {
                     generator.happens(percent: 50) ? $0.template : $0.completed(at: version)
                 }
                 return state

@@ -12,6 +12,8 @@ struct ScriptedTransaction {
     private(set) var operation: HistoryOperation
     /// Whether the client repeats the request after its commit, as with an idempotency key.
     var isRepeated = false
+    /// Whether the client neither stalls nor dies between two prepares.
+    var isPrompt = false
     /// The end of a repetition that contradicts the commit.
     private(set) var contradiction: TransactionRun.Ending?
     private let transaction: Transaction
@@ -96,6 +98,7 @@ struct ScriptedTransaction {
             ? TransactionRun.ending(of: transaction, answeredBy: outcome)
             : run?.take(outcome, from: asked.receiver.tablet)
         if let ending { return finish(ending, now) }
+        guard !isPrompt else { return false }
         if generator.happens(percent: 4) {
             notBefore = now + .milliseconds(900 + Int(generator.below(600)))
         }
