@@ -19,14 +19,16 @@ struct InstantFinder: Sendable {
     /// version of its tablets instead, and a stale read the version of each replica (Rule U1).
     let canSearch: Bool
     private let keyspace: Keyspace
+    private let tablets: [TabletDescriptor]
     private let staleness: Staleness
     private let deadline: Instant
 
     init(in keyspace: Keyspace, staleness: Staleness = .none, _ deadline: Instant)
         async throws(TenonError)
     {
-        let logic = try await keyspace.client.directory(deadline: deadline).logic.inForce
-        canSearch = logic >= .safeDefaults
+        let directory = try await keyspace.client.directory(deadline: deadline)
+        canSearch = directory.logic.inForce >= .safeDefaults
+        tablets = directory.tablets
         self.keyspace = keyspace
         self.staleness = staleness
         self.deadline = deadline
@@ -107,7 +109,8 @@ struct InstantFinder: Sendable {
     }
 
     private func search(of parts: [Part], for goal: CutSearch.Goal) -> CutSearch {
-        CutSearch(of: parts, for: goal, staleness: staleness, id: .random(in: 0 ... .max))
+        CutSearch(
+            of: parts, for: goal, staleness: staleness, among: tablets, id: .random(in: 0 ... .max))
     }
 
     /// Runs the remaining rounds of a search, and returns its versions.

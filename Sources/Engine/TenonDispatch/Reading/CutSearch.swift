@@ -72,8 +72,8 @@ package struct CutSearch: Sendable {
 
     /// - Parameters:
     ///   - parts: at least one, in the order of keys.
-    ///   - tablets: all tablets of the directory from which the parts come. With them, commits in
-    ///     tablets without a part hold no stale search back.
+    ///   - tablets: all tablets of a directory. With them, commits in tablets without a part hold
+    ///     no stale search back.
     ///   - id: a random number.
     package init(
         of parts: [Part], for goal: Goal, staleness: Staleness = .none,
@@ -83,7 +83,7 @@ package struct CutSearch: Sendable {
         self.parts = parts
         self.goal = goal
         self.staleness = staleness
-        self.tablets = tablets.isEmpty ? parts.map(\.tablet) : tablets
+        self.tablets = tablets
         pause = CutRequest.Pause(search: id, number: 0, milliseconds: 0)
         heldPages = parts.map { _ in nil }
         switch goal {
@@ -115,7 +115,8 @@ package struct CutSearch: Sendable {
             versions = candidates
         } else if staleness != .none {
             let stale = StaleCut(
-                answers, among: tablets, staleness: staleness, needsOneVersion: needsOneVersion)
+                answers, generations: generations, staleness: staleness,
+                needsOneVersion: needsOneVersion)
             age = stale.age
             guard case .scan = goal else { return versions = stale.versions }
             beginChecks(since: nil, at: stale.versions)
@@ -141,6 +142,16 @@ package struct CutSearch: Sendable {
         pause.milliseconds = UInt32(clamping: max(needed, 2 * Int(pause.milliseconds)))
         pause.number &+= UInt32(parts.count)
         beginProbes()
+    }
+
+    /// The generation of each tablet in a directory that has all parts as they are.
+    private var generations: [TabletID: Generation] {
+        func generations(of tablets: [TabletDescriptor]) -> [TabletID: Generation] {
+            Dictionary(tablets.map { ($0.id, $0.generation) }, uniquingKeysWith: min)
+        }
+        let all = generations(of: tablets)
+        let hasParts = parts.allSatisfy { all[$0.tablet.id] == $0.tablet.generation }
+        return hasParts ? all : generations(of: parts.map(\.tablet))
     }
 
     private mutating func beginProbes() {

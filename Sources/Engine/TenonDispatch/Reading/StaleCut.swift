@@ -19,14 +19,13 @@ struct StaleCut {
 
     /// - Parameters:
     ///   - probes: at least one.
-    ///   - tablets: the tablets by which the keys were divided among the probes, and any others of
-    ///     the same directory.
+    ///   - generations: of the probes' tablets, and of any others in the same directory.
     init(
-        _ probes: [CutAnswer], among tablets: [TabletDescriptor], staleness: Staleness,
+        _ probes: [CutAnswer], generations: [TabletID: Generation], staleness: Staleness,
         needsOneVersion: Bool
     ) {
         let own = probes.map(\.point.version)
-        let bound = needsOneVersion ? own.min() : Self.lowestVersionBehind(probes, among: tablets)
+        let bound = needsOneVersion ? own.min() : Self.lowestVersionBehind(probes, generations)
         let lowered = own.map { min($0, bound ?? $0) }
         let highest = probes.reduce(Timestamp.zero) { max($0, $1.point.version, $1.floor) }
         let oldestAge = ReadAge.oldest(probes.map(\.point.age))
@@ -43,13 +42,11 @@ struct StaleCut {
     }
 
     private static func lowestVersionBehind(
-        _ probes: [CutAnswer], among tablets: [TabletDescriptor]
+        _ probes: [CutAnswer], _ generations: [TabletID: Generation]
     )
         -> Timestamp?
     {
         guard !isPlanted(.staleCutIgnoresPartners) else { return nil }
-        var generations: [TabletID: Generation] = [:]
-        for tablet in tablets { generations[tablet.id] = tablet.generation }
         var needed: [TabletID: Timestamp] = [:]
         var neededOfAll = probes.map(\.partners.unknownThrough).max() ?? .zero
         // The parts of one tablet share all its commits.
