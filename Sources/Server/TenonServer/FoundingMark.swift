@@ -18,7 +18,7 @@ struct FoundingMark {
         else { return nil }
         self.certificates = certificates
         data = settings.data
-        file = PrivateFile("founded", in: certificates)
+        file = CertificateFolder(certificates, of: .node).foundedFile
     }
 
     private var isWritable: Bool { unsafe access(certificates, W_OK) == 0 }

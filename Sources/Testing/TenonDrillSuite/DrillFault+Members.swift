@@ -2,6 +2,7 @@ import Foundation
 import TenonClient
 import TenonCore
 import TenonLocalCluster
+import TenonSecurity
 import TenonWire
 
 /// Faults that replace or drain nodes.
@@ -96,6 +97,8 @@ extension DrillFault {
     private func takeAwayDisk(of node: LocalCluster.Node) throws {
         try LocalFile.makeFolder(lostDisks)
         try LocalFile.move(cluster.dataPath(of: node), to: lostDisks + "/" + UUID().uuidString)
+        // With the mark, an empty node would end before the cluster can refuse it.
+        try CertificateFolder(cluster.certificates(of: node), of: .node).foundedFile.remove()
     }
 
     /// Deletes the files of destroyed nodes. Call this after the load has ended.

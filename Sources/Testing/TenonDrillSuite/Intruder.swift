@@ -4,6 +4,7 @@ import Foundation
 import TenonClient
 import TenonCore
 import TenonLocalCluster
+import TenonSecurity
 
 /// A process that uses the name of a node, but is not this node.
 private struct Intruder {
@@ -35,6 +36,7 @@ extension DrillFault {
         // identity.
         if !cluster.layout.isInsecure {
             try copy(cluster.certificates(of: node), to: folder + "/certs")
+            try CertificateFolder(folder + "/certs", of: .node).foundedFile.remove()
         }
         var seen: FaultObservation
         switch plan.injection {

@@ -35,6 +35,8 @@ package struct CertificateFolder: Sendable {
     package var invitedSerialFile: PrivateFile { PrivateFile("invited", in: path) }
     /// The addresses at which an invited node joins, as for `tenon serve --join`.
     package var joinFile: PrivateFile { PrivateFile("join", in: path) }
+    /// The mark that a founder has a data folder, and so must not found a second cluster.
+    package var foundedFile: PrivateFile { PrivateFile("founded", in: path) }
     private var chainFile: PrivateFile { PrivateFile(kind.rawValue + ".pem", in: path) }
     private var keyFile: PrivateFile { PrivateFile(kind.rawValue + ".key", in: path) }
     private var nextKeyFile: PrivateFile { PrivateFile(kind.rawValue + ".key.next", in: path) }
