@@ -22,13 +22,14 @@ package struct RepeatedOption: Error, CustomStringConvertible {
         var given: [String: String] = [:]
         var rest = arguments[...]
         while let word = rest.popFirst(), word != "--" {
-            let name = String(word.prefix { $0 != "=" })
+            let name = name(in: word)
             guard let option = declarations[name] else { continue }
             let value =
                 if option.isFlag {
                     "\(name.hasPrefix("--no-"))"
                 } else if name == word {
-                    rest.popFirst() ?? ""
+                    // Some options may stand without their value.
+                    rest.first.flatMap { declarations[Self.name(in: $0)] == nil ? $0 : nil } ?? ""
                 } else {
                     String(word.dropFirst(name.count + 1))
                 }
@@ -41,6 +42,8 @@ package struct RepeatedOption: Error, CustomStringConvertible {
                     : "\(name) takes one value, but has two: give the option once")
         }
     }
+
+    private static func name(in word: String) -> String { String(word.prefix { $0 != "=" }) }
 
     /// Returns the declarations by each of their spellings.
     private static func declarations(in help: JSON) -> [String: Declaration] {

@@ -4,14 +4,15 @@ package enum Spelling {
     private static let lettersMin = 5
 
     /// Whether two different names look like one name and its misspelling. The names of a series,
-    /// which differ in their digits or in their last letter, do not.
+    /// which differ in their digits, their last letter or a letter that stands alone, do not.
     package static func areNearlyEqual(_ one: String, _ other: String) -> Bool {
         guard one != other, one.filter(\.isNumber) == other.filter(\.isNumber) else { return false }
         let first = letters(of: one)
         let second = letters(of: other)
-        return first == second
-            || max(first.count, second.count) >= lettersMin
-                && first.dropLast() != second.dropLast() && distance(first, second) == 1
+        guard first != second else { return true }
+        let isSeries = first.dropLast() == second.dropLast() || words(of: one) == words(of: other)
+        return !isSeries && max(first.count, second.count) >= lettersMin
+            && distance(first, second) == 1
     }
 
     /// Returns the nearest name; nil if more than a third of its letters would have to change.
@@ -30,6 +31,11 @@ package enum Spelling {
 
     private static func letters(of word: String) -> [Character] {
         Array(word.lowercased().filter { $0.isLetter || $0.isNumber })
+    }
+
+    /// Returns the runs of at least two letters.
+    private static func words(of name: String) -> [Substring] {
+        name.lowercased().split { !$0.isLetter }.filter { $0.count > 1 }
     }
 
     /// Counts insertions, removals, replacements, and swaps of neighbours.

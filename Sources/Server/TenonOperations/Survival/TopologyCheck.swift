@@ -57,7 +57,7 @@ package struct TopologyCheck: Sendable {
     /// The nodes that do not answer. They count as lost.
     let down: Set<NodeID>
     let keyspaces: [Keyspace]
-    /// Messages about missing and unreadable localities, and about drained majorities.
+    /// Messages about missing, unreadable and misspelt localities, and about drained majorities.
     let problems: [String]
     /// Messages about replicas outside the cities of their keyspace (Rule G3).
     let strays: [KeyspaceID: String]
@@ -71,7 +71,7 @@ package struct TopologyCheck: Sendable {
         self.down = down
         self.problems =
             problems + TopologyCheck.unlabelled(topology) + TopologyCheck.fewHosts(topology)
-            + directory.drainWarnings
+            + TopologyCheck.misspeltCities(topology) + directory.drainWarnings
         strays = directory.keyspaces.reduce(into: [:]) {
             $0[$1.id] = directory.residencyRisk(of: $1)
         }
@@ -110,6 +110,15 @@ package struct TopologyCheck: Sendable {
             return
                 "the \(level.name) of \(nodes.joined(separator: ", ")) is unknown: start the nodes "
                 + "with --locality city=…,dc=…"
+        }
+    }
+
+    private static func misspeltCities(_ topology: Topology) -> [String] {
+        let cities = topology.domains(at: .city).map(\.name)
+        return cities.enumerated().flatMap { place, city in
+            cities[..<place].filter { Spelling.areNearlyEqual($0, city) }.map {
+                "\($0) and \(city) count as two cities: if they are one, correct --locality"
+            }
         }
     }
 

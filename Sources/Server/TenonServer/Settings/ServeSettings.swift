@@ -252,6 +252,11 @@ package struct ServeSettings: Sendable {
                     setting: "cluster",
                     problem: "\"\(item)\" is not of the form NAME=HOST:PORT[+HOST:PORT]")
             }
+            guard !members.contains(where: { $0.name == item[..<equals] }) else {
+                throw SettingError(
+                    setting: "cluster",
+                    problem: "\(item[..<equals]) stands twice: name each node once")
+            }
             let address = String(item[item.index(after: equals)...])
             let list = try NetworkAddress.list(parsing: address, setting: "cluster")
             members.append((String(item[..<equals]), list[0], Array(list.dropFirst())))

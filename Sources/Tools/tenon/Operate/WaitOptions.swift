@@ -27,6 +27,10 @@ struct WaitOptions: ParsableArguments {
         return options
     }
 
+    func validate() throws {
+        try require(wait == nil || !noWait, "Give either --wait or --no-wait.")
+    }
+
     /// Polls the directory until `pending` returns nil. Meanwhile, shows the returned text as
     /// progress.
     ///

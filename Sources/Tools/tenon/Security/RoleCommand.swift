@@ -60,6 +60,10 @@ extension RoleCommand {
         @OptionGroup var change: AccessChangeOptions
         @OptionGroup var definition: RoleDefinition
 
+        func validate() throws {
+            try require(!definition.isEmpty, "Name a setting to change, for example --until.")
+        }
+
         func run(with client: TenonClient) async throws {
             let report = try await client.accessReport()
             let rules = report.rules.role(named: "\(definition.name)")?.rules ?? []
@@ -111,6 +115,8 @@ struct RoleDefinition: ParsableArguments {
             \(AccessRule.scanItemsPerHourDefault)).
             """)
     var scanLimit: UInt64?
+
+    var isEmpty: Bool { allow.isEmpty && until == nil && purpose == nil && scanLimit == nil }
 
     /// Returns the role. Each setting without an option is the strictest of the `present` rules.
     func role(changing present: [AccessRule]) -> AccessRole {
