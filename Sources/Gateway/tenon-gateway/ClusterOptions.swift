@@ -24,6 +24,12 @@ struct ClusterOptions: ParsableArguments {
     @Option(help: "The keyspace. If it is missing, a principal with the role operator creates it.")
     var keyspace = "etcd"
 
+    func validate() throws {
+        guard !insecure || certs == nil else {
+            throw ValidationError("--insecure would ignore --certs: give only one.")
+        }
+    }
+
     /// Creates a client, on `loop` or on a thread of its own.
     func connect(on loop: (any EventLoop)? = nil) throws -> TenonClient {
         TLSSession.keepLibraryUntilExit()

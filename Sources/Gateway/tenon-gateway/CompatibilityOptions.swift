@@ -93,7 +93,10 @@ struct CompatibilityOptions: ParsableArguments {
                 throw ValidationError("Give --principal a NAME=PRINCIPAL, not \"\(pair)\".")
             }
             let name = try Self.checked(String(pair[sign...].dropFirst()))
-            tls.principals[String(pair[..<sign])] = name
+            let commonName = String(pair[..<sign])
+            guard tls.principals.updateValue(name, forKey: commonName) ?? name == name else {
+                throw ValidationError("--principal gives \(commonName) two principals: give one.")
+            }
         }
         return tls
     }

@@ -28,7 +28,7 @@ struct EtcdOptions: ParsableArguments {
     private var password: String? { ProcessInfo.processInfo.environment["TENON_ETCD_PASSWORD"] }
 
     func validate() throws {
-        _ = try endpoint()
+        let endpoint = try endpoint()
         guard (etcdCert == nil) == (etcdKey == nil) else {
             throw ValidationError("Give --etcd-cert and --etcd-key together.")
         }
@@ -37,6 +37,11 @@ struct EtcdOptions: ParsableArguments {
         }
         guard etcdUser == nil || password != nil else {
             throw ValidationError("Put the password of --etcd-user into TENON_ETCD_PASSWORD.")
+        }
+        guard etcdUser == nil || usesTLS || endpoint.isLoopback else {
+            throw ValidationError(
+                "The password of --etcd-user would reach \(endpoint) without TLS: use https://, "
+                    + "or a loopback address on etcd's host or of a tunnel.")
         }
     }
 
@@ -54,7 +59,9 @@ struct EtcdOptions: ParsableArguments {
 
     private func endpoint() throws -> Endpoint {
         let parts = etcd.trimmingPrefix(usesTLS ? "https://" : "http://").split(separator: "/")
-        guard parts.count == 1, let endpoint = try? Endpoint(String(parts[0])) else {
+        // Later messages would show a password in the address.
+        guard parts.count == 1, !etcd.contains("@"), let endpoint = try? Endpoint(String(parts[0]))
+        else {
             throw ValidationError("Give --etcd one address, such as http://10.0.0.5:2379.")
         }
         return endpoint

@@ -14,7 +14,7 @@ struct GatewayCommand: AsyncParsableCommand {
     /// Runs the command. ArgumentParser would print errors without escapes.
     static func main() async {
         do {
-            var command = try await asyncParseAsRoot()
+            var command = try await parsedCommand()
             guard var waiting = command as? any AsyncParsableCommand else {
                 return try command.run()
             }
@@ -26,5 +26,17 @@ struct GatewayCommand: AsyncParsableCommand {
             _ = unsafe write(STDERR_FILENO, lines, lines.utf8.count)
             Glibc.exit(code.rawValue)
         }
+    }
+
+    /// Parses the command line, and refuses it if the command would drop a value.
+    private static func parsedCommand() async throws -> any ParsableCommand {
+        let arguments = Array(CommandLine.arguments.dropFirst())
+        let command = try await asyncParseAsRoot(arguments)
+        do {
+            try RepeatedOption.refuse(in: arguments, help: type(of: command)._dumpHelp())
+        } catch {
+            throw ValidationError("\(error).")
+        }
+        return command
     }
 }
