@@ -14,6 +14,8 @@ struct OmissionTests {
             #expect(try await cluster.succeed("repair", "on").contains("17m"))
             try await cluster.succeed("cert", "client", "gate", "--host", "gate.example")
             try await cluster.succeed("cert", "client", "gate")
+            let twice = try await cluster.tenon("cert", "node", "--cluster", "a=h:1,a=h:2")
+            #expect(twice.errors.contains("a stands twice"), "\(twice)")
             let shown = try await Binary.run(
                 ["cert", "show", "--json", "--certs", cluster.folder + "/certs/gate"],
                 environment: ["TENON_ENDPOINTS": ""])

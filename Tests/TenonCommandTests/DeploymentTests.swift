@@ -121,6 +121,7 @@ final class DeploymentTests {
         (addresses("127.0.0.1", "10.0.0.2"), #""address" of host h1 is loopback"#),
         (addresses("010.0.0.1", "10.0.0.2"), "leading zeros"),
         (places("shanghai/sh1", "shangai/sh2"), #""city" of host h2 is shangai, but h1"#),
+        (places("beijing/bj1", "beijign/bj2"), #""city" of host h2 is beijign, but h1"#),
         (places("shanghai/sh1", "pudong/sh1"), #""dc" of host h2 puts sh1 in pudong"#),
         (places("a/sh1", "a/SH-1"), #""dc" of host h2 is SH-1, but h1 has sh1"#),
         (port(2379), "on host h1, h1 and the gateway would both need port 2379"),
@@ -134,13 +135,19 @@ final class DeploymentTests {
 
     @Test(arguments: [
         places("us-east-1/us-east-1a", "us-east-2/us-east-2a"), places("city-a/x", "city-b/y"),
-        places("a/room-a", "a/room-b"),
+        places("a/room-a", "a/room-b"), places("a/zone-a1", "a/zone-b1"),
         places(
             "suzhou/dc1", "fuzhou/dc1",
             #", "roundTrips": [{"between": ["fuzhou", "suzhou"], "milliseconds": 12}]"#),
     ])
     func `places of a series, and confirmed cities, may be alike`(text: String) async throws {
         #expect(try await read(text).hosts.count == 2)
+    }
+
+    @Test func `the check of a topology names similar cities`() async throws {
+        let trip = #", "roundTrips": [{"between": ["fuzhou", "suzhou"], "milliseconds": 12}]"#
+        let check = try await read(Self.places("suzhou/s", "fuzhou/f", trip)).survival()
+        #expect(check.text.contains("fuzhou and suzhou count as two cities"))
     }
 
     @Test(arguments: [("majority", "can lose the newest writes with "), ("city", "0 after")])

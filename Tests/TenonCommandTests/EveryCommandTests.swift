@@ -133,6 +133,7 @@ import Testing
     @Test(arguments: [
         "get a --keyspace x --keyspace y", "put a 1 --ttl 1d --expires-in=1s",
         "import f --header --no-header", "add a 1 --min -1 --min -2",
+        "node drain n1 --wait 5s --no-wait",
         "cluster start --serve-option segments=5 --serve-option segments=6",
     ])
     func `the program refuses a line from which it would drop a value`(line: String) async {
