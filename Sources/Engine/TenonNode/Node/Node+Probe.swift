@@ -60,6 +60,9 @@ extension Node {
             tablets: leading.tablets)
     }
 
+    /// The bytes of all memtables, and of all log entries in memory.
+    package var probeWriteMemoryBytes: Int { space.writeMemoryBytes }
+
     /// Whether all records that this node has given to its log are durable.
     package var probeIsLogDrained: Bool { loop.log.isDrained }
 

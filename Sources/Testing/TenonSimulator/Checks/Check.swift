@@ -87,6 +87,9 @@ extension Check {
     package static let boundedAnswers = Check("bounded answers")
     /// If a leader's store is behind, writes wait, so that the memtables stay within a bound.
     package static let writesPaced = Check("writes wait for the store")
+    /// Memtables and log entries take a bounded part of a node's memory, also in followers (Rule
+    /// Q7).
+    package static let boundedWrites = Check("bounded memory for writes")
     /// The jobs of a lane change each folder in the order in which the node started them.
     package static let jobsInOrder = Check("jobs of a folder keep their order")
     /// An imported value exists if its write was acknowledged, and is absent if its write was

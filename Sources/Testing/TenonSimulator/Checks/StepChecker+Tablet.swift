@@ -53,6 +53,7 @@ extension StepChecker {
             checkClosed(probe, host, tablet)
         }
         checkPace(probe, host, tablet)
+        checkWriteMemory(of: host)
         // If the flush is ahead of the previously applied index, it comes from a snapshot. The log
         // then begins after the snapshot.
         let isOwnFlush = probe.flushed <= before.applied

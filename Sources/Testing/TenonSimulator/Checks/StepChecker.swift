@@ -78,6 +78,14 @@ package final class StepChecker: ClusterObserver {
                 + "memtables, \(excess) more than its writes may bring")
     }
 
+    /// Checks the node's memory for writes. Followers pause a quarter above the bound, and each of
+    /// their entries takes as much again in a memtable. Entries that await a commit come on top.
+    func checkWriteMemory(of host: SimulatedHost) {
+        let bytes = host.node?.probeWriteMemoryBytes ?? 0
+        guard bytes > 4 * cluster.options.writeMemoryBytesMax else { return }
+        fail(.boundedWrites, "\(host.name) has \(bytes) bytes in memtables and log entries")
+    }
+
     // MARK: Shadows
 
     /// Returns the expected content of a disk. The model belongs to the disk and not to the host,

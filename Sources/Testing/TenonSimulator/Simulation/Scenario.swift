@@ -54,6 +54,8 @@ package struct Scenario: Sendable {
     /// The locality of each node, with the additional machines last. Empty if the nodes have no
     /// locality.
     package var localities: [String] = []
+    /// The memory for the writes of each node; nil for more than any run needs (Rule Q7).
+    var writeMemoryBytes: Int?
     /// Changes the order of the workers, which must not change the run.
     package var workerSeed: UInt64 = 0
     /// The setting that has changed this scenario.
@@ -135,6 +137,7 @@ package struct Scenario: Sendable {
     package func options(seed: UInt64) -> ClusterOptions {
         var options = drawnOptions(seed: seed)
         if hasSlowLogs { options.logDelay = options.logDelay.lowerBound ... .milliseconds(25) }
+        if let writeMemoryBytes { options.writeMemoryBytesMax = writeMemoryBytes }
         setting.apply(to: &options)
         return options
     }

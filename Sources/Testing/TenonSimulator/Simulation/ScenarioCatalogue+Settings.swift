@@ -42,6 +42,15 @@ extension ScenarioCatalogue {
             .bulkMilliseconds: 1_500,
         ]))
 
+    static let fullFollowers = Scenario(
+        name: "full-followers", summary: "Followers whose disks lag, with little memory.",
+        mix: FaultMix(
+            weights: [(.diskStall, 8), (.handOver, 2), (.crash, 1), (.isolate, 1), (.split, 1)],
+            gapMax: .seconds(2), lasts: .seconds(1)...(.seconds(5))),
+        tabletCount: 3, operationsPerSecond: 400, writeMemoryBytes: 64 << 10
+    ).with(
+        Setting([.valueBytes: 3_000, .segmentMebibytes: 16, .segments: 8, .memtableKibibytes: 256]))
+
     /// The directory stores each bound twice: as the end of a tablet, and as the start of the next
     /// tablet. With long bounds, the directory becomes large.
     static let borders = Scenario(

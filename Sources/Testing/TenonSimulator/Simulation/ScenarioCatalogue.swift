@@ -16,7 +16,7 @@ package enum ScenarioCatalogue {
     /// The scenarios that take no turns. A new scenario here leaves all seeds unchanged.
     static let unswept: [Scenario] = [
         CombinedDrawing.base, PlacementDrawing.base, mergedExports, repairs, far, fullLine, shared,
-        archives, appends, lifts, batches, doubts, hearsay,
+        archives, fullFollowers, appends, lifts, batches, doubts, hearsay,
     ]
 
     /// Returns the scenario with this name; nil if there is none.

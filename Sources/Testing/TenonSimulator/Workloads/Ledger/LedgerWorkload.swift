@@ -17,6 +17,8 @@ extension Check {
     package static let valuesEnd = Check("values end with their lifetime")
     /// A repetition of a committed transaction never gets another outcome (Rule M4).
     package static let outcomesStay = Check("repeated transactions keep their outcome")
+    /// Splits and merges leave the end of no transaction unknown (Rule M4).
+    package static let endsKnown = Check("answered transactions have a known end")
 }
 
 /// One bank with accounts in all tablets (Rules S10 to S12).
@@ -249,6 +251,9 @@ package final class LedgerWorkload: Workload {
         newestVersion = max(newestVersion, operation.version ?? .zero)
         if let ending = script.contradiction {
             found.append(CheckFailure(.outcomesStay, "\(operation) is repeated as \(ending)"))
+        }
+        if let outcomes = script.unexplainedOutcomes {
+            found.append(CheckFailure(.endsKnown, "\(operation) ends as unknown by \(outcomes)"))
         }
         switch place {
         case LedgerWorkload.porter: notePass(operation)

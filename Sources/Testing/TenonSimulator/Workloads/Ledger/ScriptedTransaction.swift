@@ -16,6 +16,9 @@ struct ScriptedTransaction {
     var isPrompt = false
     /// The end of a repetition that contradicts the commit.
     private(set) var contradiction: TransactionRun.Ending?
+    /// The outcomes that have left the end unknown, although no tablet has refused the session.
+    private(set) var unexplainedOutcomes: [Outcome]?
+    private var outcomes: [Outcome] = []
     private let transaction: Transaction
     private var session: Session
     private var attempt: TransactionAttempt?
@@ -68,7 +71,7 @@ struct ScriptedTransaction {
             attempt
             ?? TransactionAttempt(padded, age: session.firstIssue, mayBeRepeated: isCommitted)
         let step = plan.nextStep(among: tablets)
-        (attempt, run) = (plan, nil)
+        (attempt, run, outcomes) = (plan, nil, [])
         switch step {
         case .write(let holder): requests = [(holder, .transaction(padded))]
         case .vote(let votes):
@@ -93,6 +96,7 @@ struct ScriptedTransaction {
     {
         guard case .answer(.outcome(let outcome, _)) = result, let asked = requests.popLast()
         else { return fail(result, now) }
+        outcomes.append(outcome)
         let ending =
             run == nil
             ? TransactionRun.ending(of: transaction, answeredBy: outcome)
@@ -135,6 +139,9 @@ struct ScriptedTransaction {
             renewSession()
             return false
         case .lost, .refused: (operation.result, operation.answeredAt) = (.fail, now)
+        case .unknown
+        where !outcomes.contains(.sessionExpired) && !outcomes.contains(.notRun(.firstIssuedAhead)):
+            unexplainedOutcomes = outcomes
         case .committed, .unknown: break
         }
         return true
