@@ -73,6 +73,24 @@ import Testing
         #expect(found.count == 4 && Array(found.joined()) == versions)
     }
 
+    @Test func `the recent changes tell whether keys may have changed`() {
+        var recent = RecentChanges(after: Timestamp(5))
+        let changes = [
+            VersionedChange(.deleteRange(from: "c", to: "e"), at: Timestamp(7)),
+            VersionedChange(.put(key: "k3", value: ""), at: Timestamp(9)),
+        ]
+        recent.append(changes, bytesMax: 500)
+        func changed(_ keys: [Bytes], _ ranges: [KeyInterval] = []) -> [Bool] {
+            let read = LockRequest(reads: keys, writes: [], scanned: ranges)
+            return [4, 5, 7, 9].map { recent.mayHaveChanged(read, after: Timestamp($0)) }
+        }
+        #expect(changed(["e", "b"]) == [true, false, false, false])
+        #expect(changed(["z", "d"]) == [true, true, false, false])
+        #expect(changed([], [KeyInterval(lower: "a", upper: "d")]) == [true, true, false, false])
+        #expect(changed(["k3"]) == [true, true, true, false])
+        #expect(changed([], [interval]) == [true, true, true, false])
+    }
+
     @Test func `no source reports changes that it has lost`() throws {
         let tablet = try TabletHarness()
         var recent = RecentChanges(after: .zero)

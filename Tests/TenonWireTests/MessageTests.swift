@@ -73,6 +73,7 @@ private enum Samples {
         .direct(.splitTablet(TabletID(2), at: "m")),
         .acceptClock,
         .lifetime(key: "k", staleness: .any),
+        .cut(CutFormatTests.check), .cut(CutRequest(keys: ["k"])),
     ].map { Request(header: header, body: $0) }
 
     static let folder = FolderID(high: 7, low: 8)
@@ -183,7 +184,7 @@ private func encoded(_ write: (inout ByteWriter) -> Void) -> [UInt8] {
 }
 
 /// Each truncation must throw; a flipped bit must throw or give another value, and never trap.
-private func expectRobust<Message: Equatable>(
+func expectRobust<Message: Equatable>(
     _ bytes: [UInt8], _ message: Message, mayEndEarly: Bool = false,
     _ decode: (Bytes) throws -> Message
 ) throws {
