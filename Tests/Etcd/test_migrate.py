@@ -129,7 +129,7 @@ class Drill(MigrationTest):
             self.assertEqual(follower.process.wait(120), 0, follower.output())
         self.write(self.etcd, 3)
         self.interrupt("cut-over", "waiting")
-        self.migrate("cut-over", "--quiet", "1s")
+        self.migrate("cut-over", "--quiet", "1s", "--accept-long-leases")
         with self.assertRaisesRegex(OSError, "space exceeded"):
             self.write(self.etcd, 3)
 
@@ -233,6 +233,23 @@ class Guards(MigrationTest):
         self.assertEqual(len(self.etcd.rows()), 2)
         self.etcd = Etcd(self).ready()
         self.refused("another etcd", "copy", "--restart")
+
+    def test_a_long_lease_and_a_late_deletion_are_refused(self) -> None:
+        self.etcd = Etcd(self).ready()
+        self.etcd.call("kv/put", key=b"permit")
+        for lease, key in (7, b"leader"), (8, b"/registry/events/started"):
+            self.etcd.call("lease/grant", ID=lease, TTL=3600 * lease)
+            self.etcd.call("kv/put", key=key, lease=lease)
+        self.migrate("copy")
+        self.refused("the long lease 7", "cut-over", "--quiet", "1s")
+        self.etcd.call("lease/revoke", ID=7)
+        self.migrate("cut-over", "--quiet", "1s")
+        self.etcd.call("lease/revoke", ID=8)
+        self.etcd.call("kv/deleterange", key=b"permit")
+        self.refused('a deletion of "permit"', "roll-back")
+        self.assertEqual(self.status()["phase"], "serving")
+        self.migrate("roll-back", "--overwrite")
+        self.assertEqual(len(self.etcd.rows()), 2)
 
     def test_renewed_leases_and_raised_limits_are_refused(self):
         limits = "--max-request-bytes", 3 << 20, "--max-txn-ops", 200

@@ -75,7 +75,7 @@ import Testing
         bench.round()
         #expect(bench.margin > .milliseconds(500))
         #expect(bench.withClient.isEmpty)
-        #expect(bench.leases.doubtfulCount == 5_000)
+        #expect((1...5_000).allSatisfy { bench.leases.secondsUntilIdle($0, at: bench.now) != nil })
     }
 
     @Test func `a round ends although short leases always need a renewal`() {

@@ -39,9 +39,6 @@ package struct IdleLeases: Sendable {
     /// Takes the leases in the order of their ends, in which etcd lists them.
     package init(_ ids: [Int64]) { unseen = ids }
 
-    /// The number of leases that may have a client which renews them rarely.
-    package var doubtfulCount: Int { leases.values.count { !$0.isIdle } }
-
     /// Returns the seconds until a lease is idle; nil if it is idle or gone.
     package func secondsUntilIdle(_ id: Int64, at now: ContinuousClock.Instant) -> Int64? {
         guard let lease = leases[id], !lease.isIdle else { return nil }

@@ -68,7 +68,9 @@ package final class KeyspaceTransfer {
             }.map { $0 }
             return found.isEmpty
         }
-        return try await store.messages(of: found)
+        let messages = try await store.messages(of: found)
+        if tenure == nil, !messages.isEmpty { try await holdVersion() }
+        return messages
     }
 
     /// Returns the events of the next whole revisions. Only the end of the log gives none.

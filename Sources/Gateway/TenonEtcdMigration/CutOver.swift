@@ -5,10 +5,14 @@ import TenonEtcdMessages
 package struct CutOver {
     private let migration: Migration
     private let limits: RequestLimits
+    private let acceptsLongLeases: Bool
 
     /// Changes nothing yet. `limits` are those with which the gateways will run.
-    package init(_ migration: Migration, _ limits: RequestLimits) {
+    ///
+    /// - Parameter acceptsLongLeases: whether leases pass whose next renewal would come later.
+    package init(_ migration: Migration, _ limits: RequestLimits, acceptsLongLeases: Bool) {
         (self.migration, self.limits) = (migration, limits)
+        self.acceptsLongLeases = acceptsLongLeases
     }
 
     /// Refuses unless etcd stays unchanged from `quiet` before the comparison until its end.
@@ -32,6 +36,7 @@ package struct CutOver {
         migration.report("waiting whether etcd stays at revision \(revision)")
         let observer = try await LeaseObserver(etcd)
         try await wait(quiet, at: revision, observer)
+        if !acceptsLongLeases { try await observer.requireLongLeasesIdle() }
         async let observation: Void = observer.run()
         let comparison = try await Comparison(migration)
         guard comparison.differences == 0 else {
@@ -52,11 +57,6 @@ package struct CutOver {
             if fences { try await etcd.setFenced(false) }
             throw error
         }
-        let doubtful = await observer.doubtfulCount
-        guard doubtful > 0 else { return }
-        migration.report(
-            "note: \(doubtful) long leases got no renewal meanwhile, but a client may renew them "
-                + "more rarely: stop etcd to be sure")
     }
 
     /// Waits for `quiet`, and until the leases have shown that they have no clients.

@@ -8,14 +8,24 @@ import TenonEtcdMessages
 ///
 /// ``IdleLeases`` makes the decisions, also those that keep the leases without a client alive.
 actor LeaseObserver {
-    /// Longer leases mostly limit the life of data, like Kubernetes' events. Only locks are awaited.
+    /// What a lease may hold, as its first look shows.
+    private enum Use {
+        /// The lease is short, or has a lock of etcd's own kind. The cut-over waits for it.
+        case lock
+        /// The lease is long, and only its client knows whether its keys are locks.
+        case unknown
+        /// The lease has no keys but Kubernetes' events.
+        case data
+    }
+
+    /// The longest lease for which the cut-over waits whatever its keys are.
     private static let awaitedSecondsMax: Int64 = 120
+    private static let eventPrefix = Data("/registry/events/".utf8)
 
     private let etcd: RemoteEtcd
     private var leases: IdleLeases
     private let known: Set<Int64>
-    /// Whether the cut-over waits until a lease is idle. The first look at the lease decides.
-    private var isAwaited: [Int64: Bool] = [:]
+    private var uses: [Int64: Use] = [:]
     private var isStopped = false
 
     init(_ etcd: RemoteEtcd) async throws {
@@ -26,12 +36,25 @@ actor LeaseObserver {
     }
 
     /// The seconds until all awaited leases are idle; nil if they are.
-    var secondsLeft: Int64? {
-        isAwaited.filter(\.value).compactMap { leases.secondsUntilIdle($0.key, at: .now) }.max()
+    var secondsLeft: Int64? { lastToBeIdle(of: .lock)?.seconds }
+
+    /// Refuses if a long lease may have a client that renews it rarely.
+    func requireLongLeasesIdle() throws {
+        guard let (id, seconds) = lastToBeIdle(of: .unknown) else { return }
+        let name = String(id, radix: 16)
+        throw MigrationError.refused(
+            "a client may still hold a lock with the long lease \(name), because no renewal was due "
+                + "yet: raise --quiet by \(seconds)s. If such leases hold no locks, or all their "
+                + "clients are stopped, give --accept-long-leases. "
+                + "`etcdctl lease timetolive --keys \(name)` shows its keys")
     }
 
-    /// The number of leases that may have a client which renews them rarely.
-    var doubtfulCount: Int { leases.doubtfulCount }
+    private func lastToBeIdle(of use: Use) -> (id: Int64, seconds: Int64)? {
+        let waits = uses.filter { $0.value == use }.keys.compactMap { id in
+            leases.secondsUntilIdle(id, at: .now).map { (id: id, seconds: $0) }
+        }
+        return waits.max { $0.seconds < $1.seconds }
+    }
 
     /// Refuses if a client has renewed one of the leases whose look is due.
     func look(atAll: Bool = false) async throws {
@@ -68,9 +91,16 @@ actor LeaseObserver {
             try await etcd.renew(id)
             leases.noteRenewal(of: id, at: .now)
         }
-        guard isAwaited[id] == nil else { return }
-        let mustWait = seconds <= Self.awaitedSecondsMax ? true : try await etcd.holdsLock(id)
-        isAwaited[id] = mustWait
+        guard uses[id] == nil else { return }
+        uses[id] = seconds <= Self.awaitedSecondsMax ? .lock : try await use(ofLongLease: id)
+    }
+
+    private func use(ofLongLease id: Int64) async throws -> Use {
+        let keys = try await etcd.timeToLive(id, withKeys: true).keys
+        // In etcd's locks and elections, a key ends with the number of its lease.
+        let name = Data("/\(String(id, radix: 16))".utf8)
+        if keys.contains(where: { $0.suffix(name.count) == name }) { return .lock }
+        return keys.allSatisfy { $0.starts(with: Self.eventPrefix) } ? .data : .unknown
     }
 
     private static func refusal(_ deed: String, _ id: Int64) -> MigrationError {
@@ -78,15 +108,5 @@ actor LeaseObserver {
         return .refused(
             "\(deed) the lease \(name), and would keep its locks in etcd: stop that client first. "
                 + "`etcdctl lease timetolive --keys \(name)` shows its keys")
-    }
-}
-
-extension RemoteEtcd {
-    /// Whether a key ends with the number of its lease, as in etcd's locks and elections.
-    fileprivate func holdsLock(_ id: Int64) async throws -> Bool {
-        let name = Data("/\(String(id, radix: 16))".utf8)
-        return try await timeToLive(id, withKeys: true).keys.contains {
-            $0.suffix(name.count) == name
-        }
     }
 }

@@ -20,14 +20,14 @@ package struct RollBack {
     /// Changes nothing yet.
     package init(_ migration: Migration) { self.migration = migration }
 
-    /// Without `overwrites`, refuses if etcd got puts after the cut-over.
+    /// Without `overwrites`, refuses if etcd got writes after the cut-over.
     package func run(overwrites: Bool) async throws {
         let etcd = migration.etcd
         var checkpoint = try await migration.checkpoint(
             in: .following, .serving, .rollingBack, .rolledBack)
         if checkpoint.phase == .rolledBack { return }
         if checkpoint.phase == .serving, !overwrites {
-            try await requireNoPuts(after: checkpoint.revision)
+            try await requireNoWrites(after: checkpoint.revision)
         }
         try await migration.claim()
         // An interrupted cut-over leaves only its fence.
@@ -48,19 +48,29 @@ package struct RollBack {
         try await migration.save(checkpoint)
     }
 
-    private func requireNoPuts(after revision: Int64) async throws {
+    private func requireNoWrites(after revision: Int64) async throws {
         let now = try await migration.etcd.header().revision
         guard now >= revision else {
             throw MigrationError.refused(
                 "etcd is older than at the cut-over: check --etcd, or give --overwrite")
         }
-        var pages = EtcdPages(migration.etcd, revision: now)
-        while now > revision, let page = try await pages.next() {
-            guard let newer = page.first(where: { $0.modRevision > revision }) else { continue }
+        var pairs = KeyPairs(migration, revision: now)
+        while now > revision, let pair = try await pairs.next() {
+            guard let write = Self.lateWrite(to: pair, after: revision) else { continue }
             throw MigrationError.refused(
-                "etcd got a put of \(Bytes(Array(newer.key))) after the cut-over: "
-                    + "save such keys, then give --overwrite")
+                "etcd got a \(write) of \(Bytes(Array(pair.key))) after the cut-over, which the "
+                    + "roll-back would undo: note such keys, then give --overwrite")
         }
+    }
+
+    /// Names the write that a client has sent to etcd after `revision`; nil if there is none.
+    private static func lateWrite(to pair: KeyPair, after revision: Int64) -> String? {
+        if let etcd = pair.etcd { return etcd.modRevision > revision ? "put" : nil }
+        // The fence lets deletions pass. A key with a lease expires in etcd without any client.
+        guard let kept = pair.tenon, kept.lease == 0, kept.modRevision <= revision else {
+            return nil
+        }
+        return "deletion"
     }
 
     /// Clients must never see a revision twice, and only writes can raise that of a running etcd.

@@ -83,6 +83,8 @@ private struct CutOverStep: AsyncParsableCommand {
     @Option(help: ArgumentHelp("How long etcd must be without writes.", valueName: "time"))
     var quiet: String = "10s"
     @Flag(help: "Raise no alarm in etcd.") var noFence: Bool = false
+    @Flag(help: "Go on although leases above 2 minutes may still have clients with locks.")
+    var acceptLongLeases: Bool = false
 
     func run() async throws {
         guard let quiet = TimeSpan(text: quiet)?.wholeMilliseconds, quiet >= 1_000 else {
@@ -90,7 +92,8 @@ private struct CutOverStep: AsyncParsableCommand {
         }
         let limits = try limits.parsed()
         try await options.run(with: etcd) {
-            try await CutOver($0, limits).run(quiet: .milliseconds(quiet), fences: !noFence)
+            try await CutOver($0, limits, acceptsLongLeases: acceptLongLeases)
+                .run(quiet: .milliseconds(quiet), fences: !noFence)
             return nil
         }
     }
@@ -104,7 +107,7 @@ private struct RollBackStep: AsyncParsableCommand {
 
     @OptionGroup var options: MigrationOptions
     @OptionGroup var etcd: EtcdOptions
-    @Flag(help: "Discard the puts that etcd got after the cut-over.") var overwrite: Bool = false
+    @Flag(help: "Discard the writes that etcd got after the cut-over.") var overwrite: Bool = false
 
     func run() async throws {
         try await options.run(with: etcd) {

@@ -56,7 +56,6 @@ package struct SnapshotWriter {
         while case let page = try await keyspace.page(from: from, limit: pageKeys),
             let last = page.last
         {
-            try await keyspace.holdVersion()
             for key in page { try await writer.add(.key, key) }
             (from, count) = (last.key + Data([0]), count + page.count)
         }
