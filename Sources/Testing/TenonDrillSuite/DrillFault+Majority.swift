@@ -107,10 +107,7 @@ extension DrillFault {
             "\(names.joined(separator: ", ")) destroyed; the command took "
             + "\(recoveredAt.since(commandAt).seconds) s; of the loaded tablets may be lost: "
             + "\((lossStart ?? .zero).windowStart) to \(recovery.lossEnd.text)"
-        if let sum = try await session.transfers?.sum(), sum != 0 {
-            seen.problems.append(
-                "transfers are torn: the sum of all accounts has changed by \(sum)")
-        }
+        try await checkTransfers(after: recovery, &seen)
         seen.problems += try await comeBack(nodes, of: before)
         seen.endedAt = recoveredAt
         for node in nodes { session.change(to: try await cluster.addNode(inPlaceOf: node).cluster) }
@@ -123,25 +120,44 @@ extension DrillFault {
         async throws -> Instant
     {
         guard let transfers = session.transfers else {
-            return try await end(inTurn: [nodes], unheardBy: survivors)
+            return try await end(nodes, unheardBy: survivors)
         }
-        // The survivors miss the parts of transfers that the first node leads, and get the others.
-        let groups = [Array(nodes.prefix(1)), Array(nodes.dropFirst())]
+        try await transfers.spreadLeaders(over: cluster.numbers)
         return try await transfers.run(seed: seed) {
-            try await end(inTurn: groups, unheardBy: survivors)
+            // The survivors miss the parts of transfers that the first node leads, and get the
+            // others. They answer no lost node, so none relays the missing parts (Rule C8).
+            try await order(
+                cuts(from: [nodes[0]], to: survivors) + cuts(from: survivors, to: nodes))
+            try await transfers.awaitNewTransfers()
+            return try await end(nodes, unheardBy: survivors)
         }
     }
 
-    /// Cuts one group after the other off from the survivors, and then ends all groups at once.
-    private func end(inTurn groups: [[LocalCluster.Node]], unheardBy survivors: [LocalCluster.Node])
+    private func end(_ nodes: [LocalCluster.Node], unheardBy survivors: [LocalCluster.Node])
         async throws -> Instant
     {
-        for group in groups {
-            try await order(group.flatMap { node in survivors.map { Cut(from: node, to: $0) } })
-            try await Task.sleep(for: DrillFault.unheardTime / groups.count)
-        }
-        try await end(groups.flatMap(\.self))
+        try await order(cuts(from: nodes, to: survivors))
+        try await Task.sleep(for: DrillFault.unheardTime)
+        try await end(nodes)
         return DrillClock.now
+    }
+
+    private func cuts(from senders: [LocalCluster.Node], to receivers: [LocalCluster.Node]) -> [Cut]
+    {
+        senders.flatMap { sender in receivers.map { Cut(from: sender, to: $0) } }
+    }
+
+    /// Adds the result of the transfers to `seen`, if the drill has any.
+    private func checkTransfers(after recovery: RecoveryPlan, _ seen: inout FaultObservation)
+        async throws
+    {
+        guard let sum = try await session.transfers?.sum() else { return }
+        seen.found? +=
+            "; \(recovery.tablets.count(where: \.isCut)) logs cut to keep transfers whole"
+        if sum != 0 {
+            seen.problems.append(
+                "transfers are torn: the sum of all accounts has changed by \(sum)")
+        }
     }
 
     /// Returns a plan that needs no confirmation. Its period of possible losses ends now.

@@ -9,6 +9,13 @@ struct TabletTransfers: Sendable {
     private let client: TenonClient
     private let name: String
     private let tabletCount: Int
+    private let progress = Locked(Progress())
+
+    /// The acknowledged transfers since a moment. Transfers that began earlier do not count.
+    private struct Progress {
+        var since = DrillClock.now
+        var acknowledged = 0
+    }
 
     private static let accountsPerTablet = 200
     private static let amountMax: UInt64 = 1_000_000
@@ -16,7 +23,7 @@ struct TabletTransfers: Sendable {
     private static let interval = Duration.milliseconds(2)
     private static let inFlightMax = 256
     private static let timeout = Duration.seconds(1)
-    /// The number of acknowledged transfers before a fault.
+    /// The number of acknowledged transfers before each step of a fault.
     private static let leadCount = 20
     private static let waitSecondsMax = 60
 
@@ -27,6 +34,11 @@ struct TabletTransfers: Sendable {
         tabletCount = nodes.count
         try await client.direct(
             .createKeyspace(name: name, KeyspaceSettings(replicas: nodes.count)))
+        try await spreadLeaders(over: nodes)
+    }
+
+    /// Waits until each node leads a tablet.
+    func spreadLeaders(over nodes: [NodeID]) async throws {
         try await Polling.require(
             withinSeconds: Self.waitSecondsMax, every: .milliseconds(100),
             else: "the tablets of \(name) do not have a leader on each node"
@@ -58,16 +70,21 @@ struct TabletTransfers: Sendable {
 
     /// Moves money while `body` runs. The first transfers are acknowledged before it begins.
     func run<Value>(seed: UInt64, around body: () async throws -> Value) async throws -> Value {
-        let acknowledged = Locked(0)
-        return try await StopFlag.running { stop in
-            try await move(seed: seed, counting: acknowledged, until: stop)
+        try await StopFlag.running { stop in
+            try await move(seed: seed, until: stop)
         } around: {
-            try await Polling.require(
-                withinSeconds: Self.waitSecondsMax, every: Self.interval,
-                else: "the transfers in \(name) do not commit"
-            ) { acknowledged.withLock { $0 } >= Self.leadCount }
+            try await awaitNewTransfers()
             return try await body()
         }
+    }
+
+    /// Waits until some transfers that begin after this call are acknowledged.
+    func awaitNewTransfers() async throws {
+        progress.withLock { $0 = Progress() }
+        try await Polling.require(
+            withinSeconds: Self.waitSecondsMax, every: Self.interval,
+            else: "the transfers in \(name) do not commit"
+        ) { progress.withLock { $0.acknowledged } >= Self.leadCount }
     }
 
     /// Returns the sum of all balances. No transfer may run.
@@ -81,9 +98,7 @@ struct TabletTransfers: Sendable {
         return values.compactMap { $0?.bytes.text.flatMap { Int($0) } }.reduce(0, +)
     }
 
-    private func move(seed: UInt64, counting acknowledged: Locked<Int>, until stop: StopFlag)
-        async throws
-    {
+    private func move(seed: UInt64, until stop: StopFlag) async throws {
         var random = SeededGenerator(seed: seed)
         let keyspace = client.keyspace(name)
         try await withThrowingTaskGroup(of: Void.self) { group in
@@ -91,10 +106,11 @@ struct TabletTransfers: Sendable {
             while !stop.isSet {
                 let steps = transfer(&random)
                 group.addTask {
+                    let sentAt = DrillClock.now
                     guard
                         (try? await keyspace.transaction(then: steps, timeout: Self.timeout)) != nil
                     else { return }
-                    acknowledged.withLock { $0 += 1 }
+                    progress.withLock { if sentAt >= $0.since { $0.acknowledged += 1 } }
                 }
                 begun += 1
                 if begun > Self.inFlightMax { try await group.next() }
