@@ -107,6 +107,37 @@ struct OperatorRecoveryTests {
         var record: String
     }
 
+    @Test func `a keyspace that may be torn needs its name in the consent`() async throws {
+        try await TestCluster.with { cluster in
+            let (report, plan) = (cluster.folder + "/n2.json", cluster.folder + "/plan.json")
+            let data = cluster.data(of: "n2")
+            try await cluster.succeed("tablet", "split", "2", "--at", "m")
+            let stores = ["2-2", "4-2"].map { data + "/cell-0/tablets/\($0)/MANIFEST" }
+            let isSaved = await Eventually.holds {
+                (stores + [data + "/directory"]).allSatisfy(files.fileExists(atPath:))
+            }
+            try #require(isSaved)
+            try await cluster.awaitLevelReplicas()
+            try await cluster.cluster("stop")
+            try Data("damaged".utf8).write(to: URL(filePath: stores[0]))
+            try await cluster.succeed("recover", "inspect", "--data", data, "--out", report)
+            let loss = ["--lost", "n1,n3", "--abandon", "2"]
+            let planning = ["recover", "plan", report, "--out", plan] + loss
+            let refused = try await Binary.run(planning + ["--accept-torn", "other"])
+            #expect(refused.exitCode == 2 && refused.errors.contains("--accept-torn default"))
+            #expect(!files.fileExists(atPath: plan))
+            let text = try #require(refused.output.firstMatch(of: /cluster (\w+),/)).1
+            let local = ["recover", "--dir", cluster.folder] + loss
+            let confirmed = local + ["--confirm", "recover \(text) losing n1,n3"]
+            let unaccepted = try await Binary.run(confirmed)
+            #expect(unaccepted.exitCode == 2 && unaccepted.errors.contains("may be torn"))
+            for command in [planning, confirmed] {
+                let accepted = try await Binary.run(command + ["--accept-torn", "default"])
+                #expect(accepted.exitCode == 0, "\(accepted.errors)")
+            }
+        }
+    }
+
     @Test("An interrupted local recovery continues with its own plan")
     func interrupted() async throws {
         try await TestCluster.with { cluster in

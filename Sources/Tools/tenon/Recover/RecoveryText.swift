@@ -136,7 +136,7 @@ extension RecoveryPlan {
         ]
     }
 
-    /// The number of torn transactions that the text lists. The plan's file lists all of them.
+    /// The number of torn transactions that the text lists. The JSON lists all of them.
     private static let tornLinesMax = 10
 
     private var tornLines: [String] {
@@ -144,7 +144,7 @@ extension RecoveryPlan {
         let numbers = { (tablets: [TabletID]) in tablets.map { "\($0)" }.joined(separator: ", ") }
         let title =
             "TORN: transactions may be left in only some of their tablets. Check their keys after "
-            + "the recovery. The plan's file lists all \(torn.count)."
+            + "the recovery. --json lists all \(torn.count)."
         return [title]
             + torn.prefix(RecoveryPlan.tornLinesMax).map {
                 "  version \($0.version): tablet \(numbers($0.losing)) may lose it"
