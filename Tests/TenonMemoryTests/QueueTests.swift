@@ -131,6 +131,7 @@ import Testing
                 report(job.attempt)
             }
             #expect(seen == [1])
+            #expect(try await keys.page(ScanRange(), limit: 9).items.isEmpty)
         }
     }
 
@@ -142,13 +143,14 @@ import Testing
             // The first read of the consumer finds only renewed leases.
             try await keys.transaction { tx in
                 for number in 0...70 { tx.put(key("leased", number), "\(number)") }
-                for number in 0..<70 { tx.put(key("renewed", number), "") }
+                for number in 0..<70 { tx.put(key("renewed", number), "\(UInt64.max)") }
             }
             let seen: [Int] = await reports(2, of: keys) { job, report in
-                try await keys.delete(key("renewed", 5))
+                if job.message == 70 { try await keys.put(key("renewed", 5), "1") }
                 report(job.message)
             }
             #expect(seen == [70, 5])
+            #expect(try await keys.get(key("renewed", 5)) == nil)
         }
     }
 

@@ -119,11 +119,16 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
         repeat {
             let page = try await keyspace.page(range, limit: limit, after: cursor)
             let renewals = try await keyspace.getMany(page.items.map(\.key).map(queue.keys.renewal))
-            let due = zip(page.items, renewals).filter { $1 == nil }.map(\.0)
+            let due = zip(page.items, renewals).filter { !isInForce($1) }.map(\.0)
             guard due.isEmpty else { return due }
             cursor = page.next
         } while cursor != nil
         return []
+    }
+
+    /// Whether a renewal still extends its lease.
+    private func isInForce(_ renewal: StoredValue?) -> Bool {
+        renewal?.text.flatMap { UInt64($0) }.map { $0 > now.wallTime.milliseconds } ?? false
     }
 
     /// Runs `body`, and pauses if the cluster fails it for a passing reason.
@@ -143,29 +148,28 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
     /// Claims a message, and handles it. Returns false if another worker was faster.
     private func work(on item: Item) async throws -> Bool {
         let (stamp, attempts) = try queue.keys.state(in: item.key)
-        func move(_ key: Bytes, to next: Bytes) async throws -> Bool {
-            var conditions: [KeyCondition] = [.key(key, .present)]
-            if key == item.key, attempts > 0 {
-                conditions.append(.key(queue.keys.renewal(of: key), .absent))
-            }
-            return try await keyspace.transaction(
-                if: conditions, then: [.delete(key), .put(next, item.value.bytes)]
-            ).succeeded
-        }
         func key(dueIn span: TimeSpan) -> Bytes {
             let due = now.wallTime.later(by: span).milliseconds
             return queue.keys.leased.appending(due, stamp, attempts + 1).tenonBytes
         }
+        func claim(as next: Bytes) async throws -> Bool {
+            guard attempts > 0 else { return try await move(item, from: item.key, to: next) }
+            let renewal = try await keyspace.get(queue.keys.renewal(of: item.key))
+            guard !isInForce(renewal) else { return false }
+            let unchanged: Condition = renewal.map { .version($0.version) } ?? .absent
+            return try await move(item, from: item.key, to: next, renewal: unchanged)
+        }
         guard attempts < queue.attemptsMax else {
             let reason = "the lease of the last attempt has ended"
-            return try await move(item.key, to: queue.keys.failed(stamp, because: reason))
+            return try await claim(as: queue.keys.failed(stamp, because: reason))
         }
         let held = key(dueIn: lease)
+        let firstRenewal = ClientLoop.now + lease / 3
         do {
-            guard try await move(item.key, to: held) else { return false }
+            guard try await claim(as: held) else { return false }
         } catch let error as TenonError where error.outcome == .unknown && !Task.isCancelled {
             // A claim that nobody works on would use up an attempt.
-            _ = try await move(item.key, to: held)
+            _ = try await claim(as: held)
             guard try await keyspace.get(held) != nil else { return false }
         }
         do {
@@ -180,12 +184,26 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
                 attempts + 1 < queue.attemptsMax
                 ? key(dueIn: min(pause, Self.retryPauseMax))
                 : queue.keys.failed(stamp, because: "\(error)")
-            if next != held { _ = try await move(held, to: next) }
+            if next != held {
+                _ = try await move(item, from: held, to: next, renewal: Condition.none)
+            }
             return true
         }
+        let keys = ClientLoop.now < firstRenewal ? [held] : [held, queue.keys.renewal(of: held)]
         // A finished job should not run again, even if this task is cancelled now.
-        _ = try await Task { try await keyspace.delete(held) }.value
+        _ = try await Task { try await keyspace.transaction(then: keys.map { .delete($0) }) }.value
         return true
+    }
+
+    /// Moves a message. Returns false if it has left `key`, or if the condition fails.
+    ///
+    /// - Parameter renewal: the condition for the renewal of a leased key; nil for a waiting key.
+    private func move(_ item: Item, from key: Bytes, to next: Bytes, renewal: Condition? = nil)
+        async throws -> Bool
+    {
+        var steps: [TransactionStep] = [.delete(key), .put(next, item.value.bytes)]
+        if let renewal { steps.append(.delete(queue.keys.renewal(of: key), if: renewal)) }
+        return try await keyspace.transaction(if: [.key(key, .present)], then: steps).succeeded
     }
 
     /// Runs the handler, and meanwhile renews the job's lease.
@@ -200,14 +218,14 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
     /// Renews a lease three times in its length, as long as the message has this key.
     private func renewLease(of held: Bytes) async throws {
         let end = ClientLoop.now + Self.renewingMax
-        let renewal = TransactionStep.put(
-            queue.keys.renewal(of: held), "", expiresIn: .nanoseconds(lease.nanoseconds))
         var isHeld = true
         while isHeld, ClientLoop.now < end {
             try await Keyspace.pause(lease / 3)
+            let due = now.wallTime.later(by: lease).milliseconds
             try await enduringOutages {
-                isHeld = try await keyspace.transaction(if: [.key(held, .present)], then: [renewal])
-                    .succeeded
+                isHeld = try await keyspace.transaction(
+                    if: [.key(held, .present)], then: [.put(queue.keys.renewal(of: held), "\(due)")]
+                ).succeeded
             }
         }
     }

@@ -59,7 +59,8 @@ public struct TenonQueue<Message: Codable & Sendable>: Sendable {
 ///     name · "leased" · due time in ms · stamp · attempts so far
 ///     name · "failed" · stamp · reason
 ///
-/// A worker renews a lease under a further key that expires, so the key of its job never changes:
+/// A worker renews a lease under a further key, so the key of its job never changes. The value is
+/// the new due time, because a restore or an import can drop a TTL:
 ///
 ///     name · "renewed" · due time in ms · stamp · attempts so far
 struct QueueKeys {
