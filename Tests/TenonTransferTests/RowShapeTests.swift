@@ -89,7 +89,8 @@ import Testing
         (options.key, options.value) = ("ref", "amount")
         var reader = RecordReader(options)
         let rows = (0..<4_000).map { "r\($0),Tea,card,1.50\n" }.joined()
-        let first = try reader.read(Array("ref,text,channel,amount\n\(rows)r,Balance,,9.00\n".utf8))
+        let first = try reader.read(
+            Array("ref,text,channel,amount\n\(rows)r4000,Balance,,9.00\n".utf8))
         #expect(first.count == 4_000)
         let last = try reader.read([])
         let isDoubtFirst = if case .doubt(_, line: 4_002)? = last.first { true } else { false }
