@@ -166,6 +166,8 @@ import Testing
         }
         try #require(stage.put("!effect").outcome != nil)
         stage.start(earlier[1], at: "Z")
+        // Without a pause, this transaction keeps the keys locked.
+        stage.start(stage.prepares(3, writing: [key, "Z"])[0], at: key)
         cluster.heal()
         try stage.wait(for: read)
         guard case .answer(.values(let values, _)) = read.result else { return [] }
