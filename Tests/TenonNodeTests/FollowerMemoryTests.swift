@@ -38,11 +38,13 @@ struct FollowerMemoryTests {
         let node = try #require(cluster.host(3).node)
         let followed = InitialDirectory.tablets(count: 8).filter { cluster.leader(of: $0.id) != 3 }
         let before = terms(in: cluster)
+        // An entry of each tablet awaits its commit, and then takes as much again in a memtable.
+        let bytesMax = Self.bound * 5 / 4 + 2 * (followed.count + 1) * (value.count + 1_024)
         cluster.holdWritingJobs(of: 3)
         for number in 0..<150 {
             let key = Bytes(followed[number % followed.count].lower.array + [1, UInt8(number)])
             try check(cluster.put(key, value) != nil, "the other replicas commit")
-            try check(node.space.writeMemoryBytes < Self.bound * 3 / 2, "the follower is bounded")
+            try check(node.space.writeMemoryBytes < bytesMax, "the follower is bounded")
         }
         cluster.run(for: .seconds(5))
         let excess = node.status(now: cluster.now).counters.memoryExcessBytes
@@ -89,6 +91,7 @@ struct FollowerMemoryTests {
                 key: Bytes(value.array + [UInt8(number)]), condition: .none)
             try #require(cluster.write(delete, tablet: InitialDirectory.firstTablet).isAnswered)
         }
+        cluster.run(for: .seconds(1))
         for host in followers { #expect(host.node?.space.writeMemoryBytes ?? 0 > 2 * Self.bound) }
     }
 

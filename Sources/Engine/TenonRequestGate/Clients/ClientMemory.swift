@@ -43,7 +43,7 @@ package final class ClientMemory {
     ///   because a read that is larger than a bound would otherwise wait for itself.
     func admitsAnswer(beside bytes: Int, own: Int = 0) -> Bool {
         if isPlanted(.answersUnbounded) { return true }
-        let others = answerBytes - own
+        let others = answerBytes - (isPlanted(.countedReadDropsBlocks) ? 0 : own)
         let bound = others * 2 < answerBytesMax ? answerBytesOfConnectionMax : crowdedAnswerBytesMax
         return bytes - own < bound && others < answerBytesMax
     }
