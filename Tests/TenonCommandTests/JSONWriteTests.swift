@@ -77,7 +77,7 @@ import Testing
         #expect(PageCursor(Base64.encode(longest.successor)) == nil)
         // Format 1 and a border, followed by the key.
         #expect((try? AnswerJSON.token(Base64.encode(Bytes([1, 1] + longest.array)))) != nil)
-        let long = Bytes([1, 1] + longest.array + longest.array)
+        let long = Bytes([UInt8](repeating: 1, count: ScanToken.bytesMax + 1))
         #expect(throws: TenonError.self) { try AnswerJSON.token(Base64.encode(long)) }
         #expect(throws: TenonError.self) { try ScanToken(bytes: long) }
     }
