@@ -4,6 +4,7 @@ import http.client
 import http.server
 import json
 import os
+import re
 import socket
 import ssl
 import subprocess
@@ -118,6 +119,30 @@ class S3(ClusterTest):
         for name, source in ("s3", location), ("folder", folder / "a/b"):
             tenon("restore", "--from", source, "--keyspace", "default", "--into", name)
             self.assertEqual(*(tenon("export", "--format", "tsv", "--keyspace", each) for each in ("default", name)))
+
+    def test_lost_objects_raise_the_metric_and_start_a_full_backup(self) -> None:
+        tenon, location = self.cluster.tenon, "s3://bank/lost"
+        tenon("put", "alice", "100")
+        tenon("backup", "run", "--to", location, "--once")
+        pages = self.store.get_paginator("list_objects_v2").paginate(Bucket="bank", Prefix="lost/data/")
+        for name in [entry["Key"] for page in pages for entry in page["Contents"]]:
+            self.store.delete_object(Bucket="bank", Key=name)
+        agent = self.cluster.background("backup", "run", "--to", location, "--every", "10m")
+        self.addCleanup(tenon, "backup", "end", "main")
+        self.addCleanup(agent.wait)
+        self.addCleanup(agent.kill)
+
+        def is_mended() -> bool:
+            page = self.ask("GET", "/metrics").body.decode()
+            is_damaged = re.search(r'tenon_findings{.*"backupDamaged".*} 1', page)
+            return bool(is_damaged and re.search(r"tenon_backup_closed_timestamp_seconds{.*} [1-9]", page))
+
+        eventually(is_mended)
+        tenon("restore", "--from", location, "--keyspace", "default", "--into", "mended")
+        self.assertEqual(tenon("get", "--keyspace", "mended", "alice"), "100")
+        self.doCleanups()
+        # Each keyspace with values can take a connection of its own in the next test.
+        tenon("keyspace", "drop", "mended", "--yes")
 
     def test_the_requests_of_a_round_share_a_connection(self):
         self.proxy.faults.clear()
