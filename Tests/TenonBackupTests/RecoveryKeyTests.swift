@@ -178,6 +178,7 @@ import Testing
 
     /// Rewrites the manifests and the index as an agent of an older release writes them.
     private func removeKeysFromManifests() async throws {
+        try await target.remove(CheckState.name)
         let open = try await target.unlocked(with: cluster.backupKeys())
         let found = try await Catalog(of: open)
         var older = Catalog(.outline, label: found.label)

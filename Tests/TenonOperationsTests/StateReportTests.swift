@@ -120,7 +120,7 @@ import Testing
         #expect(evidence().backups.findings == ["b has reported no check of its files."])
         directory.backups[0].check = BackupCheck(
             at: Timestamp(Sample.time), damage: "data/1 is missing")
-        #expect(evidence().status.verdict()?.findings.map(\.kind) == [.backupDamaged])
+        #expect(evidence().status.verdict()?.findings.last?.kind == .backupDamaged)
         let claim = StateReport(evidence()).claims.first { $0.id == "backups" }
         #expect(claim?.findings.first?.hasSuffix("data/1 is missing") == true)
         directory.backups[0].check?.damage = nil

@@ -51,6 +51,7 @@ package struct BackupAgent {
             name: settings.isOnce ? BackupAgent.onceName : name,
             agent: "\(settings.host):\(target)",
             run: UInt64.random(in: 1...UInt64.max), interval: settings.every)
+        check.reviewStart(with: RoundInspector(catalog: catalog, target: target))
         // Without its earlier progress, the record would silence the alert about an old backup.
         record.completeThrough = catalog.windows().last?.upperBound ?? .zero
         if let newest = catalog.manifests.last { noteProgress(at: newest, in: directory) }
@@ -202,7 +203,7 @@ package struct BackupAgent {
         directoryVersion = try await source.send(.progress(record))
         flaws += await copyAuditLog(after: round)
         do {
-            try await check.save(after: name, auditFile: audit.lastFile, to: target)
+            try await check.save(after: catalog, auditFile: audit.lastFile, to: target)
         } catch {
             upkeepProblems.append("\(error)")
         }

@@ -41,6 +41,8 @@ struct CheckState: SealedFile {
     var older = Pass()
     /// The name of the last manifest, so that its loss shows also without ``NewestRound``.
     var lastManifest: String?
+    /// The oldest round that the last round needs. Its loss would look like a removal of old rounds.
+    var firstNeeded: Stored<Timestamp>?
     /// The last file of the audit log, which no other file names.
     var lastAuditFile: AuditFile.Place?
 }

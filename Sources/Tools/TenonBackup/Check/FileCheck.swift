@@ -52,6 +52,16 @@ struct FileCheck {
         damage.map { $0.round >= catalog.firstNeeded } ?? false
     }
 
+    /// Notes the loss of the oldest rounds, if the previous agent's last round has needed them.
+    mutating func reviewStart(with inspector: RoundInspector) {
+        let catalog = inspector.catalog
+        guard let round = state.firstNeeded?.wrappedValue, round >= firstToCheck(inspector),
+            state.lastManifest == catalog.names.last,
+            catalog.names(from: round).first.flatMap(Timestamp.init(inName:)) != round
+        else { return }
+        state.damage = inspector.lossOfManifest(at: round)
+    }
+
     /// Forgets the damage if its file is whole again, or its round was removed.
     ///
     /// - Returns: whether it has ended. The catalog may then be outdated.
@@ -87,9 +97,10 @@ struct FileCheck {
 
     /// Replaces the file `check`.
     mutating func save(
-        after manifest: String, auditFile: AuditFile.Place?, to target: any BackupTarget
+        after catalog: Catalog, auditFile: AuditFile.Place?, to target: any BackupTarget
     ) async throws {
-        state.lastManifest = manifest
+        state.lastManifest = catalog.names.last
+        state.firstNeeded = Stored(wrappedValue: catalog.firstNeeded)
         state.lastAuditFile = auditFile ?? state.lastAuditFile
         try await state.write(to: target)
     }
