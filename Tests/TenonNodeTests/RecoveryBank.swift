@@ -38,9 +38,12 @@ final class RecoveryBank {
         try #require(cluster.form())
         if isEncrypted { _ = cluster.direct(.key(.enable(.aes256GCM))) }
         cluster.run(for: .seconds(3))
-        let areApart = cluster.run(within: .seconds(30), every: .milliseconds(100)) {
-            Set((0..<3).compactMap(leader)).count == tablets
+        for place in 0..<tablets {
+            let target = cluster.host(place + 1).nodeID
+            _ = cluster.call(.transferLeadership(to: target), tablet: tablet(place))
         }
+        cluster.run(for: .milliseconds(500))
+        let areApart = Set((0..<3).compactMap(leader)).count == tablets
         try #require(areApart && (cluster.directory?.encryption != nil) == isEncrypted)
     }
 
@@ -124,6 +127,8 @@ final class RecoveryBank {
         // A later entry tells the survivor that the commit is in force.
         transfer(from: 1, to: 2)
         cluster.run(for: .milliseconds(100))
+        // Otherwise, a relay would soon bring the missing part.
+        for node in 1...cluster.hosts.count where node != survivor { cluster.crash(node) }
         return survivor
     }
 
@@ -186,7 +191,9 @@ final class RecoveryBank {
     /// Stops all nodes, and inspects the survivors.
     func reports(of survivors: [Int]) throws -> [SurvivorReport] {
         self.survivors = survivors
-        for node in 1...cluster.hosts.count { cluster.crash(node) }
+        for node in 1...cluster.hosts.count where cluster.host(node).isRunning {
+            cluster.crash(node)
+        }
         cluster.heal()
         cluster.run(for: .seconds(1))
         return try survivors.map { node in
@@ -247,7 +254,13 @@ final class RecoveryBank {
     func expectWhole(after plan: RecoveryPlan) throws {
         try apply(plan)
         guard try sum() == 0 else { throw BrokenPromise(promise: "the sum stays") }
-        #expect(cluster.awaitEqualReplicas())
+        let areEqual = cluster.run(within: .seconds(20), every: .milliseconds(20)) {
+            tablets.allSatisfy { tablet in
+                let copies = survivors.compactMap { cluster.host($0).node?.tablets.peek(tablet.id) }
+                return Set(copies.map(\.machine.logDigest)).count == 1
+            }
+        }
+        #expect(areEqual, "seed \(cluster.options.seed)")
     }
 
     /// Returns the sum of all balances and of all appended amounts.

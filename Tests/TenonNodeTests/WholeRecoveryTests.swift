@@ -27,8 +27,9 @@ import Testing
         #expect(finishing != nil)
     }
 
-    @Test func `any recovery keeps the sum unless it needs consent`() throws {
-        let seeds = UInt64(1)...24
+    @Test(arguments: UInt64(0)..<4)
+    func `any recovery keeps the sum unless it needs consent`(series: UInt64) throws {
+        let seeds = series * 12 + 1...series * 12 + 12
         let whole = try seeds.count { seed in
             let bank = try RecoveryBank(
                 seed: seed, nodes: seed.isMultiple(of: 2) ? 5 : 3, retainsLog: seed % 8 < 4,
@@ -70,7 +71,9 @@ import Testing
         let bank = try RecoveryBank()
         let reports = try bank.reports(of: [bank.tearTransfer()])
         let plan = try bank.plan(reports, accepting: isAccepted ? ["default"] : [])
-        #expect(plan.tablets.filter(\.isCut).map(\.tablet) == (isAccepted ? [] : [bank.tablet(1)]))
+        // The later transfer follows the torn one in the second tablet, so its other part goes too.
+        let cut = isAccepted ? [] : [1, 2].map(bank.tablet)
+        #expect(plan.tablets.filter(\.isCut).map(\.tablet) == cut)
         #expect(bank.tornKeyspaces(plan, reports) == (isAccepted ? ["default"] : []))
         try bank.apply(plan)
         #expect((try bank.sum() == 0) == !isAccepted)
@@ -137,30 +140,30 @@ import Testing
         cluster.start(1)
         for node in [2, 3] { cluster.start(node) }
         let areGone = cluster.run(within: .seconds(5), every: .milliseconds(5)) {
-            !cluster.host(2).isRunning && !cluster.host(3).isRunning
+            [2, 3].allSatisfy {
+                cluster.host($0).endReason?.contains("a recovery went on without this node") == true
+            }
         }
         guard areGone else { throw BrokenPromise(promise: "the lost nodes end") }
     }
 
     #if PLANTED_FAULTS
-        private func findAll() {
-            BrokenPromise.find(.recoveryTearsTransactions, breaking: "the sum stays") {
-                let bank = try RecoveryBank()
-                try bank.expectWhole(after: bank.loseMajorityUnderTransfers())
-            }
-            BrokenPromise.find(.epochFenceOff, breaking: "the lost nodes end") {
-                try `the lost nodes end when they meet a survivor`()
+        @Test func `the sum finds a recovery that overlooks torn transactions`() async {
+            await #expect(processExitsWith: .success) {
+                BrokenPromise.find(.recoveryTearsTransactions, breaking: "the sum stays") {
+                    let bank = try RecoveryBank()
+                    let reports = try bank.reports(of: [bank.tearTransfer()])
+                    try bank.expectWhole(after: bank.plan(reports))
+                }
             }
         }
 
-        @Test func `the scenarios find their planted faults`() async {
-            let end = await #expect(processExitsWith: .success, observing: [\.standardErrorContent])
-            {
-                WholeRecoveryTests().findAll()
+        @Test func `the return of the lost nodes finds a missing fence`() async {
+            await #expect(processExitsWith: .success) {
+                BrokenPromise.find(.epochFenceOff, breaking: "the lost nodes end") {
+                    try WholeRecoveryTests().`the lost nodes end when they meet a survivor`()
+                }
             }
-            let errors = String(
-                decoding: end?.standardErrorContent.prefix(300) ?? [], as: UTF8.self)
-            #expect(errors == "")
         }
     #endif
 }
