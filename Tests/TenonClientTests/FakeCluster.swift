@@ -187,7 +187,8 @@ extension FakeCluster.State {
         case .transferLeadership(let node):
             leader = node
             return .done
-        case .watch, .backup, .lifetime, .cut, .contentDigest, .accessReport, .keys, .monitor, .security,
+        case .watch, .backup, .lifetime, .cut, .contentDigest, .accessReport, .keys, .monitor,
+            .security,
             .direct,
             .compact, .injectFault,
             .clearFaults,

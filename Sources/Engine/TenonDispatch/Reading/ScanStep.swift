@@ -87,7 +87,9 @@ package struct ScanStep: Sendable {
     ///
     /// - Parameter next: the token in the node's answer.
     package func place(after next: Bytes?) -> ScanPlace? {
-        let atBorder = border.map { PageToken(key: $0, version: nil, isReversed: request.isReversed) }
+        let atBorder = border.map {
+            PageToken(key: $0, version: nil, isReversed: request.isReversed)
+        }
         guard var token = next.map({ try? PageToken($0) }) ?? atBorder else {
             return next.map { .within(tablet.id, token: $0) }
         }
@@ -117,6 +119,7 @@ extension PageToken {
     /// Returns the keys of a scan that are left at this token.
     package func rest(of keys: KeyInterval) -> KeyInterval {
         isReversed
-            ? KeyInterval(lower: keys.lower, upper: key) : KeyInterval(lower: key, upper: keys.upper)
+            ? KeyInterval(lower: keys.lower, upper: key)
+            : KeyInterval(lower: key, upper: keys.upper)
     }
 }

@@ -119,7 +119,9 @@ extension Tablet {
             return deferred.leave(read)
         }
         guard hasMemory else { return hold(read) }
-        if case .cut(let request) = read.question { return serve(request, of: &read, into: &output) }
+        if case .cut(let request) = read.question {
+            return serve(request, of: &read, into: &output)
+        }
         guard isClearOfLocks(&read) else {
             reached(.readMetLock)
             return reads.awaitLocks(read)
