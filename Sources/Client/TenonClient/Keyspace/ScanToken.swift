@@ -39,7 +39,7 @@ public struct ScanToken: Hashable, Sendable {
     /// The longest token, in bytes: that of a node, with the fields before it. A cut can have one
     /// further section, for the tablets that did not answer.
     package static let bytesMax =
-        ScanRequest.pageTokenBytesMax + Cut.bytesMax + Limits.keyBytesMax + 128
+        ScanRequest.pageTokenBytesMax + Cut.bytesMax + Limits.borderBytesMax + 128
 
     private static let borderKind: UInt8 = 1
     private static let withinKind: UInt8 = 2
