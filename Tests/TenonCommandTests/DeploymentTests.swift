@@ -150,12 +150,15 @@ final class DeploymentTests {
         #expect(check.text.contains("fuzhou and suzhou count as two cities"))
     }
 
-    @Test(arguments: [("majority", "can lose the newest writes with "), ("city", "0 after")])
+    @Test(arguments: [("majority", "can lose the newest writes with city a"), ("city", "0 after")])
     func `the layout and the RPO are stated`(rule: String, point: String) async throws {
-        let hosts = [Self.host(1), Self.host(2), Self.host(3).replacing(#""a""#, with: #""b""#)]
+        let hosts = (1...5).map {
+            Self.host($0).replacing(#""a""#, with: $0 > 3 ? #""b""# : #""a""#)
+        }
+        let keyspace = #"{"name": "k", "replicas": 5, "ack": "\#(rule)"}"#
         let deployment = try await read(
-            Self.file(hosts, #""backup": false, "keyspaces": [{"name": "k", "ack": "\#(rule)"}]"#))
-        #expect(deployment.layout.description.contains(/b +d3 +h3/))
+            Self.file(hosts, #""backup": false, "keyspaces": [\#(keyspace)]"#))
+        #expect(deployment.layout.description.contains(/b +d4 +h4/))
         #expect(try deployment.survival().recoveryPoints[0].hasPrefix("RPO of k: " + point))
     }
 
