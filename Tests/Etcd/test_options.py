@@ -61,7 +61,7 @@ class Options(unittest.TestCase):
     def test_each_option_is_a_list_or_refuses_a_second_value(self) -> None:
         refused = set()
         for command, name, is_list in self.options:
-            repeated = answer(*command, name, "127.0.0.1:2", name, "127.0.0.1:3")
+            repeated = answer(*command, f"{name}=127.0.0.1:2", f"{name}=127.0.0.1:3")
             if "takes one value" in repeated:
                 refused.add(name)
             elif not is_list:

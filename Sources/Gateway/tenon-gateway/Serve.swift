@@ -95,7 +95,6 @@ struct Serve: AsyncParsableCommand {
             keyspace: cluster.keyspace, address: try Self.address(listen, "--listen"))
         settings.advertised = try advertise.map { try Endpoint($0) }
         settings.monitor = try monitor.map { try Self.address($0, "--monitor") }
-        settings.tls = plaintext ? nil : try compatibility.tls(with: cluster.certificateFolder())
         settings.limits = try compatibility.limits.parsed()
         settings.etcdVersion = compatibility.etcdVersion
         settings.executor.history =
@@ -105,6 +104,7 @@ struct Serve: AsyncParsableCommand {
             throw ValidationError("Give --cache-bytes a size of at least 8MiB.")
         }
         settings.executor.cacheBytesMax = Int(clamping: size)
+        settings.tls = plaintext ? nil : try compatibility.tls(with: cluster.certificateFolder())
         return settings
     }
 
