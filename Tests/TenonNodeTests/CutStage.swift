@@ -79,6 +79,11 @@ struct CutStage {
 
     /// Returns the prepares of a transaction that writes `keys`, of which each has its own tablet.
     func prepares(_ number: UInt64, writing keys: [Bytes]) -> [RequestBody] {
+        prepares(number, of: keys.map { .put(key: $0, value: "new", condition: .none) }, at: keys)
+    }
+
+    /// Returns the prepares of a transaction that has a step in the tablet of each key.
+    func prepares(_ number: UInt64, of steps: [Operation], at keys: [Bytes]) -> [RequestBody] {
         let now = Timestamp(cluster.wallTime)
         let session = Session(
             client: ClientID(high: 7, low: number), sequence: SequenceNumber(1), firstIssue: now,
@@ -86,11 +91,10 @@ struct CutStage {
         let participants = keys.map {
             Participant(tablet: cluster.tablet(holding: $0), generation: .first)
         }
-        return keys.enumerated().map { place, key in
-            let put = Operation.put(key: key, value: "new", condition: .none)
+        return steps.enumerated().map { place, step in
             let prepare = Prepare(
                 age: now, participants: participants,
-                part: Transaction(conditions: [], then: [put]), places: [UInt16(place)])
+                part: Transaction(conditions: [], then: [step]), places: [UInt16(place)])
             let command = Command(operation: .step(.prepare(prepare)), session: session)
             return .write(command: Bytes(command.encoded()))
         }

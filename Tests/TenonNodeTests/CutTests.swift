@@ -178,7 +178,42 @@ import Testing
         #expect(try readDuringInversion() == ["new", "new", "new"])
     }
 
+    /// Appends after the commit of another append, whose other tablet has a clock that is ahead.
+    /// Returns whether the later append has the higher version (Rule S15).
+    private func appendsInOrder() throws -> Bool {
+        func append(_ tieBreaker: UInt32) -> Operation {
+            .append(AppendedKey(prefix: key, tieBreaker: tieBreaker), value: "")
+        }
+        let (own, fast) = (try stage.leader(at: key), try stage.leader(at: "~b"))
+        fast.tablet.clock.observe(Timestamp(cluster.wallTime.later(by: .milliseconds(400))))
+        cluster.cut(from: fast.node, to: own.node)
+        let steps = [append(1), .put(key: "~b", value: "paid", condition: .none)]
+        let prepares = stage.prepares(1, of: steps, at: [key, "~b"])
+        stage.start(prepares[0], at: key)
+        let earlier = try #require(stage.start(prepares[1], at: "~b").vote).version
+        let later = stage.write(
+            .transaction(Transaction(conditions: [], then: [append(2)])), at: key)
+        cluster.heal()
+        try stage.wait(for: later)
+        guard case .transaction(let version, _, _) = later.outcome else {
+            throw Refusal(.invalid, "the later append has not run")
+        }
+        return version > earlier
+    }
+
+    @Test func `an append lies behind one whose commit its tablet has not learnt yet`() throws {
+        #expect(try appendsInOrder())
+    }
+
     #if PLANTED_FAULTS
+        @Test func `an append that passes an earlier one is found`() async {
+            await #expect(processExitsWith: .success) {
+                unsafe plantedFault = .appendPassesEarlierOne
+                let isInOrder = try CutTests().appendsInOrder()
+                precondition(!isInOrder, "the planted fault has no effect")
+            }
+        }
+
         @Test func `a read that splits the real time is found`() async {
             await #expect(processExitsWith: .success) {
                 unsafe plantedFault = .readSplitsRealTime

@@ -70,7 +70,7 @@ struct AppendBooks {
         for earlier in committed {
             guard let end = earlier.acknowledgedAt, let version = earlier.version else { continue }
             let sequences = earlier.keys.map(\.sequence)
-            for later in committed where later.sentAt > end && later.version ?? .zero <= version {
+            for later in committed where later.sentAt >= end && later.version ?? .zero <= version {
                 guard later.keys.contains(where: { sequences.contains($0.sequence) }) else {
                     continue
                 }

@@ -26,6 +26,8 @@ final class AppendWorkload: Workload {
     private var generator: SeededGenerator
     private var books = AppendBooks()
     private var running: [Int: Running] = [:]
+    /// The append that a client follows with another one, as soon as it is acknowledged.
+    private var causes: [Int: AppendedKey] = [:]
     /// A reader of each kind for each room, and the room of each client's call.
     private var readers: [[SequenceReader]]
     private var roomOfCall: [Int: Int] = [:]
@@ -93,11 +95,13 @@ final class AppendWorkload: Workload {
     private func begin(at place: Int, _ moment: WorkloadMoment) {
         count += 1
         let (chosen, value) = (rooms.shuffled(using: &generator), Bytes("\(Self.name) \(count)"))
-        let keys = chosen.prefix(1 + Int(generator.below(2))).map {
-            AppendedKey(prefix: Self.prefix(in: $0), tieBreaker: UInt32(generator.below(12)))
+        let cause = causes.removeValue(forKey: place)
+        let prefixes = chosen.prefix(1 + Int(generator.below(2))).map(Self.prefix)
+        let keys = (cause.map { [$0.prefix] } ?? prefixes).map {
+            AppendedKey(prefix: $0, tieBreaker: UInt32(generator.below(12)))
         }
         var steps = keys.map { Operation.append($0, value: value) }
-        if generator.happens(percent: 70) {
+        if cause == nil, generator.happens(percent: 70) {
             steps.append(
                 .put(key: generator.pick(rooms).receipt(place), value: "", condition: .none))
         }
@@ -106,6 +110,7 @@ final class AppendWorkload: Workload {
             script: ScriptedTransaction(
                 Transaction(conditions: [], then: steps), number: count, after: newest, at: place,
                 seed: parameters.seed, moment))
+        running[place]?.script.isPrompt = generator.happens(percent: 60)
     }
 
     private func restore(by client: SimulatedClient) -> WorkloadCall? {
@@ -136,7 +141,7 @@ final class AppendWorkload: Workload {
         _ moment: WorkloadMoment
     ) {
         if let state = running.removeValue(forKey: place) {
-            running[place] = continued(state, after: result, moment.now)
+            running[place] = continued(state, at: place, after: result, moment.now)
         } else if roomOfCall[place] == -1 {
             close(result)
         } else if let room = roomOfCall[place] {
@@ -151,7 +156,9 @@ final class AppendWorkload: Workload {
     }
 
     /// Returns nil if the transaction has ended.
-    private func continued(_ old: Running, after result: CallResult, _ now: Instant) -> Running? {
+    private func continued(_ old: Running, at place: Int, after result: CallResult, _ now: Instant)
+        -> Running?
+    {
         var state = old
         if let key = state.unread.popLast() {
             if case .answer(.value(let value, _)) = result {
@@ -167,10 +174,13 @@ final class AppendWorkload: Workload {
             if let version = state.script.operation.version {
                 (state.order.version, newest) = (version, max(newest, version))
                 state.order.acknowledgedAt = now
-                state.unread = state.order.keys.map {
-                    generator.happens(percent: 50) ? $0.template : $0.completed(at: version)
+                if generator.happens(percent: 50) {
+                    state.unread = state.order.keys.map {
+                        generator.happens(percent: 50) ? $0.template : $0.completed(at: version)
+                    }
+                    return state
                 }
-                return state
+                causes[place] = generator.pick(state.order.keys)
             }
         }
         books.orders.append(state.order)

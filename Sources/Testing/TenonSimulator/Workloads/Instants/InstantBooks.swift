@@ -65,7 +65,7 @@ struct InstantBooks {
                 continue
             }
             if end + ageMax < sight.beganAt { return "lacks the acknowledged \(write)" }
-            if ageMax == .zero, let latest, end < latest.sentAt {
+            if ageMax == .zero, let latest, end <= latest.sentAt {
                 return "has \(latest), but not its cause \(write)"
             }
         }
