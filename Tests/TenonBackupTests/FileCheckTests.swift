@@ -125,6 +125,16 @@ import Testing
         #expect(try await round(&agent).problems == [])
     }
 
+    @Test func `a new keyspace does not need the round before its first`() async throws {
+        let first = try await restart()
+        try await cluster.create("b")
+        let second = try await restart()
+        var rest = try await Catalog(of: target)
+        #expect(rest.firstNeeded == first.through)
+        rest.forget(stretches: 1)
+        #expect(rest.firstNeeded == second.through)
+    }
+
     @Test mutating func `old rounds stay while the last round lacks a file`() async throws {
         settings.fullEvery = .zero
         for _ in 0..<3 { try await restart() }

@@ -97,8 +97,9 @@ extension Catalog {
     var firstNeeded: Timestamp {
         guard let last = manifests.last else { return .zero }
         let living = last.keyspaces.filter { $0.exists(at: last.through) }
-        return living.flatMap { coverages[$0.id]?.spans ?? [] }.compactMap(\.chain?.baseVersion)
-            .reduce(last.through, min)
+        let chains = living.flatMap { coverages[$0.id]?.spans ?? [] }.compactMap(\.chain)
+        // The first values of a new keyspace have the version of the round before their manifest.
+        return chains.map { stretches[$0.base.manifest].first }.reduce(last.through, min)
     }
 
     /// The versions of the rounds that later rounds continue, but that have no manifest.
