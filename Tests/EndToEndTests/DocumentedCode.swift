@@ -384,11 +384,10 @@ func example34(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 
 // Sources/Client/TenonClient/TenonClient.docc/ScanningPages.md
 func example35(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
-    let range = ScanRange(prefix: "account/")
-    let version = try await accounts.holdNewestVersion(of: range)
-    var count = 0
-    for try await _ in accounts.scan(range, at: version) { count += 1 }
-    print(count, "accounts")
+    let version = try await accounts.holdNewestVersion()
+    for prefix in ["account/", "entry/"] {
+        for try await item in accounts.scan(prefix: prefix, at: version) { print(item.key) }
+    }
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/TenonClient.md

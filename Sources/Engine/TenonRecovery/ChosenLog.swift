@@ -45,6 +45,7 @@ struct ChosenLog {
         let ids = copy.transactions.commits.map(\.id)
         listed = Set(ids)
         places = Dictionary(zip(ids, copy.transactions.details?.places ?? [])) { one, _ in one }
+        // Tidy: the survivor's `open` is an array.
         open = Set(copy.transactions.details?.open.map(\.id) ?? [])
     }
 

@@ -18,7 +18,7 @@ struct GoldenQueue {
         failing.cancel()
         _ = await failing.result
         try await enqueue("leased")
-        _ = await take(1, lease: .milliseconds(1), working: .seconds(3_600))
+        _ = await take(1, lease: .milliseconds(1), finishes: false)
         try await enqueue("first")
         try await enqueue("second")
     }
@@ -36,7 +36,7 @@ struct GoldenQueue {
     func drain() async throws {
         for job in try await keys.failedJobs(of: queue) { try await keys.retry(job, in: queue) }
         try await enqueue("new")
-        let jobs = await take(5, lease: .seconds(600), working: .zero)
+        let jobs = await take(5, lease: .seconds(600), finishes: true)
         try require(jobs.filter { $0.attempt == 2 }.map(\.message), ["leased"])
         try require(
             jobs.filter { $0.attempt == 1 }.map(\.message), ["failed", "first", "second", "new"])
@@ -47,13 +47,16 @@ struct GoldenQueue {
     }
 
     /// Returns the first jobs of a single worker, and then ends the worker.
-    private func take(_ count: Int, lease: Duration, working time: Duration) async -> [Job] {
+    private func take(_ count: Int, lease: Duration, finishes: Bool) async -> [Job] {
         let (jobs, sink) = AsyncStream.makeStream(of: Job.self)
         let worker = Task { [keys, queue] in
             defer { sink.finish() }
             try await keys.consume(queue, lease: lease) { job in
                 sink.yield(job)
-                try await Task.sleep(for: time)
+                guard !finishes else { return }
+                // Only the cancellation of the worker ends this stream.
+                for await _ in AsyncStream(Never.self, { _ in }) {}
+                throw CancellationError()
             }
         }
         let found: [Job] = await jobs.prefix(count).reduce(into: []) { $0.append($1) }

@@ -50,9 +50,7 @@ struct InstantFinder: Sendable {
         async throws(TenonError) -> Versions
     {
         guard canSearch else { return (parts.map { _ in seen.max() ?? .zero }, .newest) }
-        // Two stale parts of one tablet could come from different replicas.
-        let sharesTablets = Set(parts.map(\.tablet.id)).count < parts.count
-        var search = search(of: parts, for: sharesTablets ? .snapshot : .read)
+        var search = search(of: parts, for: .read)
         if staleness == .none { search.fail(after: ClientLoop.now.since(start)) }
         return (try await finish(&search), search.age)
     }
