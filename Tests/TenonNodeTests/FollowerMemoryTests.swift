@@ -92,7 +92,11 @@ struct FollowerMemoryTests {
             try #require(cluster.write(delete, tablet: InitialDirectory.firstTablet).isAnswered)
         }
         cluster.run(for: .seconds(1))
-        for host in followers { #expect(host.node?.space.writeMemoryBytes ?? 0 > 2 * Self.bound) }
+        // The commits need only one follower. The other one may be behind the leader's trim.
+        let nodes = followers.compactMap(\.node)
+        #expect(nodes.contains { $0.space.writeMemoryBytes > 2 * Self.bound })
+        let paused = nodes.flatMap { $0.tablets.all.filter { $0.raft.dropsEntries }.map(\.id) }
+        #expect(paused.isEmpty)
     }
 
     #if PLANTED_FAULTS
