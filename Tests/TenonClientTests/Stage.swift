@@ -90,9 +90,12 @@ struct Stage {
     }
 
     @discardableResult
-    mutating func submit(_ work: Call.Work, _ route: Call.Route, _ seconds: Int = 5) -> RequestID {
+    mutating func submit(
+        _ work: Call.Work, _ route: Call.Route, _ seconds: Int = 5, context: CallContext? = nil
+    ) -> RequestID {
         nextToken += 1
-        let call = Call(work: work, route: route, deadline: now + .seconds(seconds))
+        let call = Call(
+            work: work, route: route, deadline: now + .seconds(seconds), context: context)
         let id = dispatch.submit(call, token: nextToken, at: now)
         act()
         return id

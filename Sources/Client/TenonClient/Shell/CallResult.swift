@@ -39,6 +39,7 @@ extension TenonError {
             case .tooLarge: .tooLarge
             case .diskFull: .diskFull
             case .quotaExceeded: .quotaExceeded
+            case .sessionExpired: .sessionExpired
             case .historyGone: .historyGone
             case .denied: .denied
             case .cancelled: .cancelled

@@ -195,6 +195,6 @@ extension TransactionAttempt.Failure {
         self.init(
             hasMoved: error.kind == .moved,
             isRefusal: [.denied, .invalid, .tooLarge].contains(error.kind),
-            mayHaveRun: error.outcome == .unknown)
+            mayHaveRun: error.outcome == .unknown, isTimeRefused: error.kind == .sessionExpired)
     }
 }

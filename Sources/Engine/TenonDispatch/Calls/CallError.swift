@@ -5,7 +5,7 @@ package struct CallError: Error, Hashable, Sendable {
     /// The cause of an error. `TenonError.Kind` describes each cause and its remedy.
     package enum Kind: Sendable {
         case unavailable, overloaded, conflict, invalid, tooLarge, diskFull, historyGone, denied
-        case quotaExceeded, cancelled, moved
+        case quotaExceeded, sessionExpired, cancelled, moved
     }
 
     /// Whether a failed write may have taken effect.

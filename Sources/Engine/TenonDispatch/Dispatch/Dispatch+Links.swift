@@ -243,8 +243,19 @@ extension Dispatch {
         {
             found(leader: node, of: tablet)
         }
-        if answer.refusesFirstIssue, renewSession(slot, at: now) { return }
+        if answer.refusesFirstIssue, renewSession(slot, at: now) || failPrepare(slot) { return }
         complete(slot, .success(answer))
+    }
+
+    /// Fails a prepare whose time the tablet has refused, so that ``TransactionAttempt`` can renew
+    /// the session of all prepares. Returns false for other calls, and if a copy may have run.
+    private mutating func failPrepare(_ slot: Int) -> Bool {
+        guard pending[slot].attempts.outcome == .notApplied,
+            case .write(.step(.prepare)) = pending[slot].call.work
+        else { return false }
+        let message = "a tablet refused the time of the transaction's first attempt: read the keys"
+        complete(slot, .failure(CallError(.sessionExpired, .notApplied, message)))
+        return true
     }
 
     /// Sends a write again as a new write, with a session of the corrected time. The pauses and the

@@ -31,16 +31,21 @@ package struct TransactionAttempt: Sendable {
         fileprivate let hasMoved: Bool
         fileprivate let isRefusal: Bool
         fileprivate let mayHaveRun: Bool
+        fileprivate let isTimeRefused: Bool
 
         /// - Parameters:
         ///   - hasMoved: whether the key range of the tablet has changed.
         ///   - isRefusal: whether the cause is the request's content, or the caller's rights.
-        package init(hasMoved: Bool, isRefusal: Bool, mayHaveRun: Bool) {
+        ///   - isTimeRefused: whether a tablet has refused the first issue of the session.
+        package init(hasMoved: Bool, isRefusal: Bool, mayHaveRun: Bool, isTimeRefused: Bool = false)
+        {
             (self.hasMoved, self.isRefusal, self.mayHaveRun) = (hasMoved, isRefusal, mayHaveRun)
+            self.isTimeRefused = isTimeRefused
         }
 
-        /// Whether the answers to the other prepares are of no use any more.
-        package var endsVoting: Bool { hasMoved || !mayHaveRun }
+        /// Whether the answers to the other prepares are of no use any more. A tablet that has
+        /// forgotten a session leaves it to them to tell the end of an earlier request.
+        package var endsVoting: Bool { hasMoved || !mayHaveRun && !isTimeRefused }
     }
 
     private let transaction: Transaction
@@ -48,6 +53,8 @@ package struct TransactionAttempt: Sendable {
     private let mayBeRepeated: Bool
     /// Whether the requests of an earlier step may have committed the transaction.
     private var mayHaveRun = false
+    /// Whether a tablet has refused the session's time, and no request can have got its vote.
+    private var needsNewSession = false
     private var asked: [Participant] = []
 
     /// - Parameters:
@@ -59,6 +66,7 @@ package struct TransactionAttempt: Sendable {
 
     /// Divides the keys among the tablets that the client knows now.
     package mutating func nextStep(among tablets: TabletMap) -> Step {
+        if needsNewSession { return .renew }
         // A merge can hide that a vote is missing, so a new session is the safer way.
         guard mayHaveRun || mayBeRepeated || asked.allSatisfy({ tablets.contains($0.tablet) })
         else {
@@ -84,7 +92,8 @@ package struct TransactionAttempt: Sendable {
     /// Takes the failure that has ended a step. Returns whether another step follows.
     package mutating func resume(after failure: Failure) -> Bool {
         mayHaveRun = mayHaveRun || failure.mayHaveRun
-        return failure.hasMoved
+        needsNewSession = failure.isTimeRefused && !mayHaveRun && !mayBeRepeated
+        return failure.hasMoved || needsNewSession
     }
 
     /// Whether the transaction may have run, although the attempt has ended with `failure`.
