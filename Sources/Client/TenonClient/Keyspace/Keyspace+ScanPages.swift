@@ -40,7 +40,13 @@ extension Keyspace {
         _ scan: ScanRequest, of range: ScanRange, in lineage: Lineage, _ deadline: Instant
     ) async throws(TenonError) -> ScanPage {
         guard lineage.tablets.count(where: { $0.overlaps(from: range.from, to: range.to) }) > 1
-        else { return try await read(scan, after: nil, in: lineage, at: nil, deadline) }
+        else {
+            // The scan keeps the version of this page, also if the tablet splits.
+            let page = try await read(scan, after: nil, in: lineage, at: nil, deadline)
+            let instant = ScanToken.Instant(cut: Cut(at: page.at.version))
+            let next = page.next.map { ScanToken($0.place, origin: $0.origin, instant: instant) }
+            return ScanPage(items: page.items, next: next, at: page.at, age: page.age)
+        }
         let finder = try await InstantFinder(in: self, staleness: scan.staleness, deadline)
         guard finder.canSearch else {
             let version = scan.staleness == .none ? try await holdNewest(of: range, deadline) : nil
@@ -59,11 +65,7 @@ extension Keyspace {
     private func instant(
         of token: ScanToken, _ range: ScanRange, in tablets: [TabletDescriptor], _ deadline: Instant
     ) async throws(TenonError) -> ScanToken.Instant? {
-        guard let place = token.place.token else { return nil }
-        // A scan that has begun in one tablet keeps its version if the tablet splits.
-        guard var instant = token.instant else {
-            return place.version.map { ScanToken.Instant(cut: Cut(at: $0)) }
-        }
+        guard let place = token.place.token, var instant = token.instant else { return nil }
         guard place.version != .newest else {
             throw TenonError(
                 .unavailable, .notApplied,
@@ -103,7 +105,8 @@ extension Keyspace {
             place = (scan.isReversed ? step.request.from : step.request.to).map(ScanPlace.border)
         }
         let rest = place?.token?.rest(of: KeyInterval(lower: scan.from, upper: scan.to))
-        let kept = rest.flatMap { instant?.carried(for: $0) }
+        var kept = instant
+        if let rest, let instant { kept?.cut = instant.cut.clipped(to: rest) }
         return ScanPage(
             items: items.map { Item(key: $0.key, value: $0.value) },
             next: place.map { ScanToken($0, origin: lineage.stamp, instant: kept) },

@@ -11,18 +11,14 @@ internal import TenonWire
 /// kind 2, within a tablet: tablet 8 · token  the node's token contains the key and the version
 /// kind 3, over tablets: held at 8 · cut · a place of kind 2
 /// ```
+/// With the directory's number in place of the tablet, the version holds for all further tablets.
 public struct ScanToken: Hashable, Sendable {
     /// The versions of a scan's remaining keys (Rule S16).
     struct Instant: Hashable, Sendable {
         var cut: Cut
         /// The cluster's time at which the later tablets were last told to keep their history. Nil
-        /// if the place alone names the version.
+        /// for a cut of one version that needs no renewal.
         var heldAt: Timestamp?
-
-        /// Returns the part that the token for the keys `rest` must carry.
-        func carried(for rest: KeyInterval) -> Instant? {
-            heldAt.map { Instant(cut: cut.clipped(to: rest), heldAt: $0) }
-        }
     }
 
     let place: ScanPlace
@@ -31,9 +27,16 @@ public struct ScanToken: Hashable, Sendable {
     let instant: Instant?
 
     init(_ place: ScanPlace, origin: TokenOrigin? = nil, instant: Instant? = nil) {
-        self.place = place
         self.origin = origin
-        self.instant = instant
+        if case .within(let tablet, let token) = place, instant?.heldAt == nil,
+            instant != nil || tablet == .directory
+        {
+            self.place = .within(.directory, token: token)
+            self.instant = place.token?.version.map { Instant(cut: Cut(at: $0)) }
+        } else {
+            self.place = place
+            self.instant = instant
+        }
     }
 
     /// The longest token, in bytes: that of a node, with the fields before it. A cut can have one
