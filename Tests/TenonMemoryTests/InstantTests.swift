@@ -134,6 +134,20 @@ import Testing
         }
     }
 
+    @Test func `a scan keeps the version of a tablet that has rested for a day`() async throws {
+        try await withMemoryTenon(splitAt: Self.borders) { tenon, cluster in
+            let keys = tenon.keyspace("default")
+            for account in Self.accounts { try await keys.put(account, "old") }
+            // The first step lets the tablets finish their upkeep.
+            for hours in [1, 24] { try await cluster.advanceTime(by: .seconds(hours * 3_600)) }
+            let found = try await values(of: keys) { _ in
+                try await keys.put("u", "new")
+                try await cluster.advanceTime(by: .seconds(150))
+            }
+            #expect(found == ["old", "old", "old", "old"])
+        }
+    }
+
     @Test func `keys beyond one request come from one instant`() async throws {
         try await withKeys { keys in
             let names = (0..<Limits.getManyKeysMax).map { "b\($0)" } + ["c", "z"]

@@ -10,6 +10,10 @@ import TenonWire
 /// Each step of the floor costs a log entry, and a node has many tablets. So a step is about an
 /// eighth of the retention.
 struct HistoryFloor {
+    /// The shortest time without an entry that counts as a rest, and the number of rests kept.
+    private static let restMin = TimeSpan.seconds(60)
+    private static let restsMax = 64
+
     /// The versions that unfinished scans read. They hold the floor back for at most the scan
     /// retention.
     var holds = HistoryHolds()
@@ -23,13 +27,20 @@ struct HistoryFloor {
     /// The version of the last client write that this replica knows.
     private var lastWrite: Timestamp
     private var samples: VersionSamples
+    /// The last rests. A scan that begins in a rest reads the version before it, however old.
+    private var rests: [Range<Timestamp>] = []
 
     init(lastWrite: Timestamp, earlier: [Timestamp] = []) {
         self.lastWrite = lastWrite
         samples = VersionSamples(last: lastWrite, earlier: earlier)
     }
 
-    mutating func noteApplied(_ version: Timestamp) { samples.add(version, retention: retention) }
+    mutating func noteApplied(_ version: Timestamp) {
+        if let last = samples.newest(atMost: .newest), last < version.earlier(by: Self.restMin) {
+            rests = rests.suffix(Self.restsMax - 1) + [last..<version]
+        }
+        samples.add(version, retention: retention)
+    }
 
     mutating func noteWrite(_ version: Timestamp) { lastWrite = max(lastWrite, version) }
 
@@ -67,7 +78,9 @@ struct HistoryFloor {
         guard let sample = samples.newest(atMost: oldestKept) else { return nil }
         var next = min(oldestKept, last)
         if let oldest = holds.oldest(now: now) {
-            next = min(next, max(oldest, Timestamp(time).earlier(by: scanRetention)))
+            let bound = Timestamp(time).earlier(by: scanRetention)
+            let lastAtBound = rests.first { $0.contains(bound) }?.lowerBound ?? bound
+            next = min(next, max(oldest, lastAtBound))
         }
         for backup in backups where backup.holds(at: time) { next = min(next, backup.heldFrom) }
         guard min(next, sample) > floor, floor < lastWrite,
