@@ -89,6 +89,23 @@ import Testing
             try await Catalog(of: target).manifests.last?.parts.contains(where: \.isBase) == false)
     }
 
+    @Test func `a failed read is a damage only if it fails again in the next step`() async throws {
+        try await restart()
+        let name = try await firstValues()
+        for _ in 0..<2 {
+            await target.failReads(of: name)
+            let failed = try await restart()
+            #expect(failed.problems.contains("the files are not checked: cannot read \(name)"))
+            #expect(failed.isComplete && !failed.isCut)
+            #expect(await recordedDamage == nil)
+            await target.failReads(of: nil)
+            #expect(try await restart().isWhole)
+        }
+        await target.failReads(of: name)
+        for _ in 0..<2 { try await restart() }
+        #expect(await recordedDamage == "cannot read \(name)")
+    }
+
     @Test func `a file that is put back ends the damage`() async throws {
         try await restart()
         let name = try await firstValues()
@@ -232,6 +249,26 @@ import Testing
         let catalog = try await Catalog(of: target)
         #expect(try await catalog.verify(in: target).count == 1)
         #expect(try await catalog.verify(in: target, needsRules: false) == [])
+    }
+
+    @Test func `the roster of a gateway does not count as expired, but other values do`()
+        async throws
+    {
+        func hasExpired(after step: Operation) async throws -> Bool {
+            try await cluster.write([step], to: .default)
+            let version = try await restart().through
+            let plan = try #require(
+                RestorePlan(.default, at: version, in: try await Catalog(of: target)))
+            let now = version.wallTime
+            return try await plan.hasValue(
+                endingAfter: now, through: now.later(by: .days(1)), in: target)
+        }
+        let minute = TimeSpan.seconds(60)
+        let row = Operation.putExpiring(key: [0xFF, 0x4D], value: "1", lifetime: minute)
+        let owner = Operation.put(key: GatewayMark.ownerKey, value: "1", condition: .none)
+        #expect(try await hasExpired(after: row))
+        #expect(try await !hasExpired(after: owner))
+        #expect(try await hasExpired(after: .putExpiring(key: "x", value: "1", lifetime: minute)))
     }
 
     @Test func `only a value that was current counts as expired`() async throws {

@@ -13,7 +13,9 @@ actor MemoryTarget: BackupTarget {
     private var manifestReads = 0
     private var dataReads = 0
     private var allowsRemovals = true
+    private var unreadable: String?
 
+    func failReads(of name: String?) { unreadable = name }
     func forbidRemovals() { allowsRemovals = false }
     func replaceAll(with files: [String: Bytes]) { self.files = files }
     func cutLists(after count: Int) { listedMax = count }
@@ -47,7 +49,8 @@ actor MemoryTarget: BackupTarget {
         Array(files.keys.filter { $0.hasPrefix(folder + "/") }.sorted().prefix(listedMax))
     }
 
-    func read(_ name: String, from offset: Int, count: Int) -> Bytes? {
+    func read(_ name: String, from offset: Int, count: Int) throws -> Bytes? {
+        guard name != unreadable else { throw BackupError(.target, "cannot read \(name)") }
         if name.hasPrefix("manifests/") { manifestReads += 1 }
         if name.hasPrefix("data/") { dataReads += 1 }
         return files[name].map { $0[min(offset, $0.count)..<min(offset + count, $0.count)] }

@@ -159,11 +159,15 @@ actor ModelCluster: BackupSource {
             if case .deleteRange(let key, _) = steps.last {
                 steps.append(.put(key: key, value: "survivor", condition: .none))
             }
-            try apply(.transaction(Transaction(conditions: [], then: steps)), to: id)
-            for step in steps { follow(step, in: &content[id, default: [:]]) }
-            history.append((now, content))
+            try write(steps, to: id)
             if random.below(150) == 0, spaces[id]?.borders.count ?? 0 < 6 { split(id) }
         }
+    }
+
+    func write(_ steps: [Operation], to id: KeyspaceID) throws {
+        try apply(.transaction(Transaction(conditions: [], then: steps)), to: id)
+        for step in steps { follow(step, in: &content[id, default: [:]]) }
+        history.append((now, content))
     }
 
     private func key() -> Bytes { Bytes("k\(random.below(120))") }

@@ -15,6 +15,8 @@ struct CheckState: SealedFile {
         var text: String
         /// The version of the round after which the agent has found the damage.
         @Stored var foundAt: Timestamp
+        /// True if the target has failed to read the file, so that a later read may succeed.
+        var isFailedRead: Bool?
     }
 
     /// A pass that reads the files of some rounds, from the newest round to the oldest.
@@ -35,6 +37,8 @@ struct CheckState: SealedFile {
     /// The damage in the newest round that has any. A full backup after this round needs no older
     /// file, so one entry is enough.
     var damage: Damage?
+    /// The read that has ended the last step. It is a damage if it also fails in the next step.
+    var failedRead: Damage?
     /// The pass over the rounds that a restore of the last round needs.
     var needed = Pass()
     /// The pass over all older rounds.

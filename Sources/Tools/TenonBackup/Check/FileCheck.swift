@@ -91,6 +91,7 @@ struct FileCheck {
         let older = catalog.names(from: firstToCheck(inspector))
             .prefix { Timestamp(inName: $0) ?? .zero < border }
         state.older = try await advance(state.older, through: older, with: inspector)
+        state.failedRead = nil
         checkedAt = isDue ? inspector.now : lastSurvey
         return isDue
     }
@@ -125,7 +126,7 @@ struct FileCheck {
         switch try await inspector.survey(names) {
         case .success(let files):
             neededBytes = files.bytes + (files.count + names.count) * Self.readBytesMin
-        case .failure(let found): state.damage = found
+        case .failure(let found): try note(found)
         }
         roundsUntilSurvey = max(settings.roundsPerSurvey, names.count / Self.manifestsPerRound)
         state.needed.begin(at: inspector.now)
@@ -170,9 +171,21 @@ struct FileCheck {
             }
         } catch let found as Damage {
             let manifests = try await inspector.target.list(Manifest.folder)
-            if !isPruned(found, inspector.catalog, among: manifests) { state.damage = found }
+            if !isPruned(found, inspector.catalog, among: manifests) { try note(found) }
         }
         return CheckState.Pass(beganAt: pass.beganAt)
+    }
+
+    /// Records a damage.
+    ///
+    /// - Throws: the first failed read of a file. The next step then reads the same files again.
+    private mutating func note(_ found: Damage) throws {
+        let isRepeated = state.failedRead.map { ($0.round, $0.file) == (found.round, found.file) }
+        if found.isFailedRead == true, isRepeated != true {
+            state.failedRead = found
+            throw BackupError(.target, found.text)
+        }
+        state.damage = found
     }
 
     /// Whether the round of a damage was removed with all older ones, as `tenon backup prune` does.

@@ -31,7 +31,7 @@ struct RoundInspector: Sendable {
             let parts = manifest.parts.filter { !gone.contains($0.keyspace) }
             return .success([manifest.settings] + parts.flatMap(\.files))
         } catch let error as BackupError {
-            return .failure(Damage(round: round, text: error.description, foundAt: now))
+            return .failure(damage(from: error, in: nil, of: round))
         }
     }
 
@@ -45,8 +45,14 @@ struct RoundInspector: Sendable {
             _ = try await file.read(from: target)
             return nil
         } catch let error as BackupError {
-            return Damage(round: round, file: file.name, text: error.description, foundAt: now)
+            return damage(from: error, in: file.name, of: round)
         }
+    }
+
+    private func damage(from error: BackupError, in file: String?, of round: Timestamp) -> Damage {
+        Damage(
+            round: round, file: file, text: error.description, foundAt: now,
+            isFailedRead: error.kind == .target ? true : nil)
     }
 
     /// Compares manifests with the list of files, and reads no file that is listed.

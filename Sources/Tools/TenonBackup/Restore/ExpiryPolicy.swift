@@ -1,4 +1,5 @@
 import TenonCore
+import TenonWire
 
 /// The treatment of values whose TTL has ended between the restored version and the restore.
 package enum ExpiryPolicy: Sendable {
@@ -12,6 +13,7 @@ package enum ExpiryPolicy: Sendable {
 
 extension RestorePlan {
     /// Whether the TTL of a restored value ends after `start`, and at `end` at the latest.
+    /// The rows of a gateway do not count: only its roster has TTLs, and it writes that again.
     func hasValue(endingAfter start: WallTime, through end: WallTime, in target: any BackupTarget)
         async throws -> Bool
     {
@@ -19,10 +21,15 @@ extension RestorePlan {
         // The notes are small, but also have the TTLs of replaced values.
         guard try await hasNote(in: target, where: isInside) else { return false }
         let reader = StateReader(self, in: target)
+        var (hasExpiredRow, hasGateway) = (false, false)
         while let record = try await reader.next() {
-            if record.due.map(isInside) == true { return true }
+            if record.key == GatewayMark.ownerKey { hasGateway = true }
+            guard record.due.map(isInside) == true else { continue }
+            // All rows of a gateway begin with the same byte.
+            guard record.key.starts(with: GatewayMark.ownerKey[0..<1]) else { return true }
+            hasExpiredRow = true
         }
-        return false
+        return hasExpiredRow && !hasGateway
     }
 
     private func hasNote(in target: any BackupTarget, where isWanted: (Timestamp) -> Bool)
