@@ -129,6 +129,29 @@ struct ImportTests {
         }
     }
 
+    @Test func `a stream continues after a record that has just expired`() async throws {
+        try await TestCluster.with(nodes: 1) { cluster in
+            let end = Date(timeIntervalSinceNow: -2).formatted(.iso8601)
+            let text = "a\t1\nb\t2\texpiresAt=\(end)\nc\t3\n"
+            let ended = try await cluster.tenon("import", "-", input: text)
+            #expect(ended.exitCode == 0, "\(ended.errors)")
+            #expect(try await cluster.succeed("get", "c") == "3\n")
+        }
+    }
+
+    @Test func `stored values that exceed one read are all compared`() async throws {
+        try await TestCluster.with(nodes: 1) { cluster in
+            let value = [UInt8](repeating: 0x76, count: 3 << 19)
+            let large = ["b", "c", "d"].map { Array("\($0)\t".utf8) + value }
+            #expect(try await run(large, into: cluster).exitCode == 0)
+            let small = ["e", "d", "a", "c", "b"].map { Array("\($0)\t1".utf8) }
+            let refused = try await run(small, into: cluster)
+            #expect(refused.errors.contains("line 2: the key"), "\(refused.errors)")
+            let kept = try await run(small, into: cluster, "--if-absent")
+            #expect(kept.errors.contains("written 2 skipped 0 refused 0 kept 3"), "\(kept.errors)")
+        }
+    }
+
     @Test func `a missing keyspace is an error, also if bad lines are skipped`() async throws {
         try await TestCluster.with { cluster in
             let ended = try await run(

@@ -17,6 +17,8 @@ struct ImportSource {
 
     /// The most repeated keys that a check lists.
     private static let listedRepeatsMax = 20
+    /// The time by which the snapshot of an export may precede the import that reads its pipe.
+    private static let pipeDelayMax = TimeSpan.seconds(60)
 
     private let input: InputLines
     private let pass: Pass
@@ -114,7 +116,7 @@ struct ImportSource {
                     + "or the value over \(Limits.valueBytesMax)")
             return false
         }
-        guard let end = record.expiresAt, let now, end <= now else {
+        guard let end = record.expiresAt, hasExpired(at: end) else {
             try searchEarlier(record.key, line: line)
             return true
         }
@@ -125,6 +127,13 @@ struct ImportSource {
             "the record has expired; --accept expired skips such records, and --no-ttl stores all "
                 + "records without a TTL")
         return false
+    }
+
+    /// A stream must not stop at a value that its export still saw. Such a record is written, like
+    /// one that expires during the import.
+    private func hasExpired(at end: WallTime) -> Bool {
+        guard let now, end <= now else { return false }
+        return pass != .stream || skipsExpired || end.later(by: Self.pipeDelayMax) <= now
     }
 
     private mutating func searchEarlier(_ key: Bytes, line: Int) throws(InputError) {

@@ -33,9 +33,11 @@ struct ImportTarget: Sendable {
     let start: WallTime
     private let startedAt = ContinuousClock.now
     private let keyspace: Keyspace
+    private let stored: StoredRecords
 
     init(_ keyspace: Keyspace, rule: Rule, clusterTime: WallTime) {
         self.keyspace = keyspace
+        stored = StoredRecords(in: keyspace)
         self.rule = rule
         start = clusterTime
     }
@@ -49,8 +51,8 @@ struct ImportTarget: Sendable {
     /// Throws an error if the rule refuses one of the records.
     func check(_ records: [Record]) async throws(TenonError) {
         guard rule == .refuse, !records.isEmpty else { return }
-        for (record, value) in zip(records, try await values(of: records))
-        where value != nil && value?.bytes != record.value {
+        for (record, match) in zip(records, try await stored.matches(of: records))
+        where match?.isEqual == false {
             throw Self.refusal(of: record).inLine(record.line)
         }
     }
@@ -90,11 +92,11 @@ struct ImportTarget: Sendable {
             ended.written += versions.count { $0 != nil }
             rest = zip(rest, versions).filter { $1 == nil }.map(\.0)
             guard !rest.isEmpty else { return }
-            var found = Array(zip(rest, try await values(of: rest)))
+            var found = Array(zip(rest, try await stored.matches(of: rest)))
             if rule == .keep {
                 found.removeAll { $1 != nil }
                 ended.kept += rest.count - found.count
-            } else if let (record, _) = found.first(where: { $1 != nil && $1?.bytes != $0.value }) {
+            } else if let (record, _) = found.first(where: { $1?.isEqual == false }) {
                 return ended.failures.append((record.line, Self.refusal(of: record)))
             }
             rest = found.map(\.0)
@@ -102,10 +104,6 @@ struct ImportTarget: Sendable {
             guard !rest.isEmpty else { return }
         }
         throw TenonError(.conflict, .notApplied, "other clients keep changing the keys")
-    }
-
-    private func values(of records: [Record]) async throws(TenonError) -> [StoredValue?] {
-        try await keyspace.readEach(records.map(\.key)).map(\.value)
     }
 
     private static func refusal(of record: Record) -> TenonError {
