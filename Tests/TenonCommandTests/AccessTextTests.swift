@@ -6,6 +6,11 @@ import Testing
 @testable import tenon
 
 @Suite struct AccessTextTests {
+    @Test func `the advice to repeat a removal names the option that it needs`() {
+        #expect(AccessChangeOptions.remedy(hasIfExists: true).hasSuffix(" with --if-exists"))
+        #expect(AccessChangeOptions.remedy(hasIfExists: false) == "repeat the command")
+    }
+
     @Test(arguments: ["accounts read", "accounts:sh/ read,write", "*:a:b%20%25%ff scan,export"])
     func `a rule prints as it was written`(_ text: String) throws {
         #expect(try AccessRule(text: text).text == text)

@@ -76,7 +76,7 @@ extension AccessCommand {
                     exists: grants.contains { $0.principal == name && $0.role == role ?? $0.role },
                     or: state)
                 try await change.carryOut(
-                    .revoke(principal: name, role: role), client, saying: state)
+                    .revoke(principal: name, role: role), client, saying: state, hasIfExists: true)
             }
         }
     }
@@ -128,7 +128,7 @@ extension AccessCommand.Token {
             try absence.require(
                 exists: tokens.contains { $0.principal == "\(principal)" }, or: state)
             try await change.carryOut(
-                .revokeTokens(principal: "\(principal)"), client, saying: state)
+                .revokeTokens(principal: "\(principal)"), client, saying: state, hasIfExists: true)
         }
     }
 }

@@ -94,7 +94,8 @@ extension RoleCommand {
             let role = try await client.accessReport().rules.role(named: "\(name)")
             try absence.require(exists: role != nil, or: "there is no role \(name)")
             try await change.carryOut(
-                .dropRole("\(name)"), client, saying: "there is no role \(name) any more")
+                .dropRole("\(name)"), client, saying: "there is no role \(name) any more",
+                hasIfExists: true)
         }
     }
 }

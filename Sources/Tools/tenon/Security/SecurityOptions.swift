@@ -58,28 +58,37 @@ struct AccessChangeOptions: ParsableArguments {
     @Option(help: .time("How long to wait until all tablets follow (default: 30s)."))
     var wait: TimeOption?
 
-    /// Connects, and calls ``carryOut(_:_:saying:)``.
+    /// Connects, and calls ``carryOut(_:_:saying:hasIfExists:)``.
     func carryOut(_ order: AccessOrder, saying success: String) async throws {
         try await connection.withClient { try await carryOut(order, $0, saying: success) }
     }
 
     /// Gives the order, and prints `success` when the change is in force everywhere (Rule P1).
     ///
+    /// - Parameter hasIfExists: whether a repeat needs the flag of ``AbsenceOption``.
     /// - Throws: ``Exit/negative`` if a tablet may still serve by the old rules.
-    func carryOut(_ order: AccessOrder, _ client: TenonClient, saying success: String?) async throws
-    {
+    func carryOut(
+        _ order: AccessOrder, _ client: TenonClient, saying success: String?,
+        hasIfExists: Bool = false
+    ) async throws {
+        let remedy = Self.remedy(hasIfExists: hasIfExists)
         let report = try await client.changeAccess(order, patience: wait?.duration ?? .seconds(30))
         guard let report else {
             throw Exit.unknown.reporting(
                 "the change is committed, but this client may no longer ask whether all tablets "
-                    + "follow: repeat the command as another principal with the role security")
+                    + "follow: \(remedy) as another principal with the role security")
         }
         await report.warnOfSafeguards(after: order, client)
-        try present(report)
+        try present(report, remedy: remedy)
         if let success { print(success) }
     }
 
-    private func present(_ report: AccessReport) throws {
+    /// Returns the advice after a committed change that may not be in force everywhere.
+    static func remedy(hasIfExists: Bool) -> String {
+        "repeat the command" + (hasIfExists ? " with --if-exists" : "")
+    }
+
+    private func present(_ report: AccessReport, remedy: String) throws {
         let nodes = report.nodesBehind + report.nodesSilent
         if !nodes.isEmpty {
             Console.note(
@@ -93,7 +102,7 @@ struct AccessChangeOptions: ParsableArguments {
         throw Exit.negative.reporting(
             "the change is committed, but \(report.tabletsBehind.count) tablets may still "
                 + "serve by the "
-                + "old rules: \(named). See `tenon status`, then repeat the command")
+                + "old rules: \(named). See `tenon status`, then \(remedy)")
     }
 }
 
