@@ -88,6 +88,23 @@ class Files(unittest.TestCase):
         listed = json.loads(self.ansible("ansible-inventory", "--list", "-i", inventory).stdout)
         self.assertEqual(listed["tenon"]["hosts"], ["h1", "h2", "h3", "h4", "h5"])
 
+    def test_only_a_lifted_rule_lets_the_role_continue_after_a_failed_apply(self) -> None:
+        program, play = self.folder / "tenon", self.folder / "play.json"
+        role = {"name": str(ROOT / "deploy/ansible/roles/tenon"), "tasks_from": "apply"}
+        tasks = [{"ansible.builtin.include_role": role}]
+        play.write_text(json.dumps([{"hosts": "localhost", "gather_facts": False, "tasks": tasks}]))
+        variables = {
+            "tenon_program": str(program),
+            "tenon_dir": str(self.folder),
+            "tenon_successors": [],
+            "tenon_may_fail": False,
+        }
+        lifted = {"joining": [], "unlisted": [], "lifted": ["accounts"]}
+        for answer, status in (lifted, 0), (lifted | {"joining": ["h4"]}, 2), ({}, 2):
+            program.write_text(f"#!/bin/sh\necho '{json.dumps(answer)}'\nexit 1\n")
+            program.chmod(0o755)
+            self.ansible("ansible-playbook", play, "-e", json.dumps(variables), status=status)
+
     def test_ansible_lint_accepts_the_role(self):
         copy = shutil.copytree(ROOT / "deploy/ansible", self.folder / "ansible")
         spoilt = copy / "roles/tenon/tasks/spoilt.yml"

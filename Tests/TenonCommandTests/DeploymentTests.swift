@@ -124,6 +124,9 @@ final class DeploymentTests {
         (places("beijing/bj1", "beijign/bj2"), #""city" of host h2 is beijign, but h1"#),
         (places("shanghai/sh1", "pudong/sh1"), #""dc" of host h2 puts sh1 in pudong"#),
         (places("a/sh1", "a/SH-1"), #""dc" of host h2 is SH-1, but h1 has sh1"#),
+        (places("a/hall-ne", "a/hall-se"), #"list both in "distinctDatacenters""#),
+        (places("a/hall-ne", "a/hall-se", #", "distinctDatacenters": "hall-ne""#), "one spelling"),
+        (places("a/sh1", "a/SH1", #", "distinctDatacenters": ["sh1", "SH1"]"#), "one spelling"),
         (port(2379), "on host h1, h1 and the gateway would both need port 2379"),
         (port(2380, #", "nodes": 2"#), "h1-2 and the gateway's metrics"),
         (port(8999), "the HTTPS of h1 and Prometheus"),
@@ -136,6 +139,7 @@ final class DeploymentTests {
     @Test(arguments: [
         places("us-east-1/us-east-1a", "us-east-2/us-east-2a"), places("city-a/x", "city-b/y"),
         places("a/room-a", "a/room-b"), places("a/zone-a1", "a/zone-b1"),
+        places("a/hall-ne", "a/hall-se", #", "distinctDatacenters": ["hall-ne", "hall-se"]"#),
         places(
             "suzhou/dc1", "fuzhou/dc1",
             #", "roundTrips": [{"between": ["fuzhou", "suzhou"], "milliseconds": 12}]"#),

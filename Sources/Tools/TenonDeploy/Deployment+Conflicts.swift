@@ -10,15 +10,22 @@ extension Deployment {
 
     /// Refuses two names for one machine or place, two services on one port, and unequal settings.
     ///
-    /// - Parameter distinctCities: the pairs of cities that the file knowingly tells apart.
-    func checkConflicts(distinctCities: Set<Set<String>>) throws(JSONError) {
+    /// - Parameters:
+    ///   - distinctCities: the pairs of cities that the file knowingly tells apart.
+    ///   - distinctDatacenters: the datacenters that it knowingly tells apart.
+    func checkConflicts(distinctCities: Set<Set<String>>, distinctDatacenters: Set<String>)
+        throws(JSONError)
+    {
         for (place, host) in hosts.enumerated() {
             try checkPorts(of: host)
             // On Kubernetes, the machines' labels decide the places, and Tenon the addresses.
             for other in hosts[..<place] where kubernetes == nil {
                 try host.checkAddress(against: other)
-                try host.checkPlace(
-                    against: other, isDistinct: distinctCities.contains([host.city, other.city]))
+                let isDistinct =
+                    host.city == other.city
+                    ? distinctDatacenters.isSuperset(of: [host.dc, other.dc])
+                    : distinctCities.contains([host.city, other.city])
+                try host.checkPlace(against: other, isDistinct: isDistinct)
             }
         }
         let members = hosts.filter { !$0.data.isEmpty }
@@ -74,10 +81,13 @@ extension Deployment.Host {
     fileprivate func checkPlace(against other: Self, isDistinct: Bool) throws(JSONError) {
         guard city != other.city else {
             guard Spelling.areNearlyEqual(dc, other.dc) else { return }
+            // The cluster takes names that differ only in case for one place.
+            let canDiffer = dc.lowercased() != other.dc.lowercased()
+            if canDiffer, isDistinct { return }
             throw problem(
                 "dc",
-                "is \(dc), but \(other.name) has \(other.dc): use one spelling, or number two "
-                    + "datacenters")
+                "is \(dc), but \(other.name) has \(other.dc): use one spelling"
+                    + (canDiffer ? ", or list both in \"distinctDatacenters\"" : ""))
         }
         if city.lowercased() == other.city.lowercased() {
             throw problem("city", "is spelt \(other.city) for \(other.name)")

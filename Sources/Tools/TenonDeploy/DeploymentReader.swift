@@ -47,6 +47,7 @@ package struct DeploymentReader {
             of: [
                 "hosts", "port", "settings", "keyspaces", "encryption", "backup", "gateway",
                 "monitor", "kubernetes", "persons", "roundTrips", "roundTripBetweenDatacenters",
+                "distinctDatacenters",
             ])
         deployment.port = try file.number("port", in: 1_024...65_000) ?? deployment.port
         let common = try settings(in: file)
@@ -66,7 +67,9 @@ package struct DeploymentReader {
         try takeBackup(file)
         try takeGateway(file)
         try takeMonitor(file)
-        try deployment.checkConflicts(distinctCities: Set(file.items("roundTrips").map(cities)))
+        try deployment.checkConflicts(
+            distinctCities: Set(file.items("roundTrips").map(cities)),
+            distinctDatacenters: Set(file.texts("distinctDatacenters", .place)))
     }
 
     /// Returns the two cities of an entry in "roundTrips".

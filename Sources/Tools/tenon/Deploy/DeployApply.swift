@@ -132,8 +132,8 @@ struct DeployApply: AsyncParsableCommand {
         if json {
             let answer: JSON = [
                 "commands": .strings(commands), "joining": .strings(plan.joining),
-                "unlisted": .strings(plan.unlisted), "notes": .strings(notes),
-                "next": .strings(next), "dryRun": .bool(dryRun),
+                "unlisted": .strings(plan.unlisted), "lifted": .strings(plan.lifted),
+                "notes": .strings(notes), "next": .strings(next), "dryRun": .bool(dryRun),
             ]
             print(answer.text)
         } else {

@@ -11,7 +11,7 @@
          + ['--for-restore'] * (tenon_for_restore | bool) }}
   register: tenon_apply
   changed_when: "'$ tenon ' in tenon_apply.stderr"
-  failed_when: tenon_apply.rc != 0 and not tenon_may_fail
+  failed_when: tenon_is_stuck | bool and not tenon_may_fail
   delegate_to: localhost
   become: false
   run_once: true

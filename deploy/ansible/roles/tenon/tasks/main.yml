@@ -114,3 +114,9 @@
 
 - name: Prove that the cluster serves
   ansible.builtin.import_tasks: proof.yml
+
+- name: Fail while the --ack of a keyspace is lifted
+  ansible.builtin.fail:
+    msg: "{{ tenon_apply.stderr_lines | last }}"
+  when: tenon_plan.lifted | default([]) | length > 0
+  run_once: true

@@ -68,7 +68,7 @@
   ansible.builtin.fail:
     msg: "{{ tenon_apply.stderr_lines | default([], true) or tenon_apply.msg }}"
   when:
-    - tenon_apply.rc != 0
+    - tenon_is_stuck | bool
     - not tenon_finish_upgrade | bool
     - tenon_reports | selectattr('stale') | list | length == 0
   run_once: true

@@ -28,3 +28,7 @@ tenon_marks: "{{ tenon_dir }}/drained"
 
 # The answer of the last `tenon deploy apply`; empty if one of its commands has failed.
 tenon_plan: "{{ (tenon_apply.stdout or '{}') | from_json }}"
+# A lifted --ack alone is no reason to stop: after the loss of a city, the services must move.
+tenon_is_stuck: >-
+  {{ tenon_apply.rc != 0 and (tenon_plan.lifted | default([]) | length == 0
+     or (tenon_plan.joining + tenon_plan.unlisted) | length > 0) }}
