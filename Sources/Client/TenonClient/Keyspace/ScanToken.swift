@@ -29,10 +29,10 @@ public struct ScanToken: Hashable, Sendable {
     init(_ place: ScanPlace, origin: TokenOrigin? = nil, instant: Instant? = nil) {
         self.origin = origin
         if case .within(let tablet, let token) = place, instant?.heldAt == nil,
-            instant != nil || tablet == .directory
+            instant != nil || tablet == .directory, let version = place.token?.version
         {
             self.place = .within(.directory, token: token)
-            self.instant = place.token?.version.map { Instant(cut: Cut(at: $0)) }
+            self.instant = Instant(cut: Cut(at: version))
         } else {
             self.place = place
             self.instant = instant
