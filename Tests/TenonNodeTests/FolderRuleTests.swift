@@ -260,6 +260,8 @@ struct FolderRuleTests {
     /// Node 1 reaches the folder of node 3 only on machine 3, and node 2 only on machine 4.
     @Test(arguments: Original.allCases)
     func `only one process of a doubled folder is heard`(original: Original) throws {
+        // After a write, nodes save their peers' positions. Such a write would expose the copy.
+        cluster.run(for: .seconds(3))
         if original == .paused { cluster.pause(3) }
         if original == .starting { cluster.crash(3) }
         cluster.run(for: .seconds(3))

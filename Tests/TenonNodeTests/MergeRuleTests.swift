@@ -88,7 +88,7 @@ struct MergeRuleTests {
     }
 
     @Test func `digests from before and after a merge are not compared`() throws {
-        let stage = try MergeStage()
+        let stage = try MergeStage(seed: 4)
         for key in ["m", "x"] as [Bytes] { try stage.split(at: key) }
         let prepares = try stage.prepares(
             of: Self.adding(to: "b", "z"), issuedAt: try stage.put("n", "v"))

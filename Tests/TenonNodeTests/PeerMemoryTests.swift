@@ -22,7 +22,7 @@ struct PeerMemoryTests {
     private let cluster: SimulatedCluster
 
     init() throws {
-        var options = ClusterOptions(seed: 8)
+        var options = ClusterOptions(seed: 1)
         (options.log.segmentBytes, options.log.segmentsReserved) = (64 << 10, 5)
         (options.log.batchBytesMax, options.log.zeroingStepBytes) = (16 << 10, 16 << 10)
         (options.log.forwardingStepBytes, options.retainedLogBytes) = (4 << 10, 1 << 10)

@@ -8,8 +8,10 @@ import Testing
 /// Requests of principals to a simulated cluster.
 extension SimulatedCluster {
     /// Returns a formed cluster whose nodes keep an audit log in tablet 3.
-    static func secured(nodes: Int = 3, auditBytesMax: Int = 64 << 20) throws -> SimulatedCluster {
-        var options = ClusterOptions(seed: 5)
+    static func secured(nodes: Int = 3, auditBytesMax: Int = 64 << 20, seed: UInt64 = 5) throws
+        -> SimulatedCluster
+    {
+        var options = ClusterOptions(seed: seed)
         options.nodeCount = nodes
         let cluster = SimulatedCluster(options)
         for host in cluster.hosts {

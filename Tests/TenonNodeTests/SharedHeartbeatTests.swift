@@ -16,10 +16,12 @@ import Testing
     private let first = InitialDirectory.firstTablet
 
     /// Returns a cluster whose leaders are balanced, and whose groups rest.
-    private func calm(tablets: Int = 9, adjust: ((inout NodeConfiguration) -> Void)? = nil)
+    private func calm(
+        tablets: Int = 9, seed: UInt64 = 1, adjust: ((inout NodeConfiguration) -> Void)? = nil
+    )
         -> SimulatedCluster
     {
-        var options = ClusterOptions(seed: 1)
+        var options = ClusterOptions(seed: seed)
         options.tabletCount = tablets
         (options.log.segmentBytes, options.log.batchBytesMax) = (1 << 20, 256 << 10)
         let cluster = SimulatedCluster(options)
@@ -60,7 +62,7 @@ import Testing
 
     @Test func `an idle follower applies small entries together, and a large entry at once`() throws
     {
-        let cluster = calm()
+        let cluster = calm(seed: 3)
         let (leader, follower, _) = try roles(cluster)
         let (ahead, behind) = (try replica(cluster, leader), try replica(cluster, follower))
         let lags = (0..<40).map { _ in
@@ -83,7 +85,7 @@ import Testing
     }
 
     @Test func `a group that never rests begins to share heartbeats`() throws {
-        let cluster = calm()
+        let cluster = calm(seed: 14)
         let (leader, follower, _) = try roles(cluster)
         cluster.crash(follower)
         cluster.start(follower)

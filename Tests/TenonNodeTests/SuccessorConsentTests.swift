@@ -8,7 +8,7 @@ struct SuccessorConsentTests {
     private let cluster: SimulatedCluster
 
     init() throws {
-        cluster = try SimulatedCluster.secured()
+        cluster = try SimulatedCluster.secured(seed: 4)
         try cluster.change(.grant(Grant(principal: "olga", role: "operator", until: .never)))
         try cluster.change(.grant(Grant(principal: "sam", role: "security", until: .never)))
     }

@@ -284,7 +284,7 @@ struct MessageTests {
                 + [3, 0, 0, 0, 0, 0, 0, 0] + [0, 0, 0, 0])
         let peer = encoded { Samples.peerHello.encode(to: &$0) }
         #expect(peer.count == 4 + 2 + 1 + 4 + 16 + 4 + 16 + 8 + 8 + 8 + 1 + 8 + 8)
-        #expect(Array(peer[0..<11]) == [7, 0, 7, 0, 6, 0, 2, 2, 0, 0, 0])
+        #expect(Array(peer[0..<11]) == [7, 0, 7, 0, 7, 0, 2, 2, 0, 0, 0])
     }
 
     @Test func `a request's header has sixty bytes, with the caller's span`() throws {

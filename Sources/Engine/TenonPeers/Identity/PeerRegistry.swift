@@ -207,7 +207,9 @@ package struct PeerRegistry: Sendable {
     /// A peer reports the position of an entry a little later, so two writes follow the last entry.
     /// These writes move positions too, so they must cause no further ones.
     mutating func takeDueNodes(lastEntriesAt: Instant?, now: Instant) -> [NodeID] {
-        guard now >= nextBusyWrite, let lastEntriesAt else { return [] }
+        guard now >= nextBusyWrite, let lastEntriesAt, !isPlanted(.newBootNotSaved) else {
+            return []
+        }
         nextBusyWrite = now + PeerRegistry.rememberBusyEvery
         return now < lastEntriesAt + PeerRegistry.rememberBusyEvery * 2 ? members : []
     }
