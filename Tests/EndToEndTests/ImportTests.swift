@@ -124,8 +124,10 @@ struct ImportTests {
 
             #expect(try await run(lines, into: cluster, "--replace").exitCode == 0)
             #expect(try await cluster.succeed("get", "b") == "2\n")
-            // A repetition finds only equal values.
+            // A repetition finds only equal values, and gives the permanent one no TTL.
+            try await cluster.succeed("put", "c", "3")
             #expect(try await run(lines, into: cluster).errors.contains("written 3 skipped 0"))
+            #expect(try await !cluster.tenon("get", "c", "--ttl").errors.contains("expires in"))
         }
     }
 

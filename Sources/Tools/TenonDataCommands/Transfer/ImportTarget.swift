@@ -7,7 +7,7 @@ struct ImportTarget: Sendable {
 
     /// The treatment of a key that has a value.
     enum Rule {
-        /// Another value is an error. An equal value is written again, so an import can be repeated.
+        /// Another value is an error. An equal value stays with its TTL, so an import can be repeated.
         case refuse
         case keep
         case replace
@@ -15,7 +15,7 @@ struct ImportTarget: Sendable {
 
     /// The result of writing some records.
     struct Ended: Sendable {
-        /// The number of records that are certainly written.
+        /// The number of records that are certainly stored.
         var written = 0
         /// The number of keys that keep their value.
         var kept = 0
@@ -52,7 +52,7 @@ struct ImportTarget: Sendable {
     func check(_ records: [Record]) async throws(TenonError) {
         guard rule == .refuse, !records.isEmpty else { return }
         for (record, match) in zip(records, try await stored.matches(of: records))
-        where match?.isEqual == false {
+        where match == .other {
             throw Self.refusal(of: record).inLine(record.line)
         }
     }
@@ -85,22 +85,24 @@ struct ImportTarget: Sendable {
             ended.written += exchange(&rest, with: []).count
             return
         }
-        var conditions = rest.map { _ in Condition.absent }
         for _ in 0..<Self.attemptsMax {
             let versions = try await keyspace.putMany(
-                rest.pairs, if: conditions, lifetimes: rest.lifetimes(at: now), pace: pace)
+                rest.pairs, if: rest.map { _ in .absent }, lifetimes: rest.lifetimes(at: now),
+                pace: pace)
             ended.written += versions.count { $0 != nil }
             rest = zip(rest, versions).filter { $1 == nil }.map(\.0)
             guard !rest.isEmpty else { return }
-            var found = Array(zip(rest, try await stored.matches(of: rest)))
-            if rule == .keep {
-                found.removeAll { $1 != nil }
-                ended.kept += rest.count - found.count
-            } else if let (record, _) = found.first(where: { $1?.isEqual == false }) {
+            let found = Array(zip(rest, try await stored.matches(of: rest)))
+            if rule == .refuse, let (record, _) = found.first(where: { $1 == .other }) {
                 return ended.failures.append((record.line, Self.refusal(of: record)))
             }
-            rest = found.map(\.0)
-            conditions = found.map { $1.map { .version($0.version) } ?? .absent }
+            // The other keys have lost their values since the write.
+            rest = found.filter { $1 == .absent }.map(\.0)
+            if rule == .keep {
+                ended.kept += found.count - rest.count
+            } else {
+                ended.written += found.count - rest.count
+            }
             guard !rest.isEmpty else { return }
         }
         throw TenonError(.conflict, .notApplied, "other clients keep changing the keys")

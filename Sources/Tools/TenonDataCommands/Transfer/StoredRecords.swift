@@ -7,11 +7,8 @@ import TenonWire
 struct StoredRecords: Sendable {
     typealias Record = ImportBatch.Record
 
-    /// The result for a key that has a value.
-    struct Match: Sendable {
-        let version: Version
-        let isEqual: Bool
-    }
+    /// The value that the key of a record has.
+    enum Match { case absent, equal, other }
 
     /// The number of reads at a time. A bounded read asks only one tablet at a time.
     private static let lanes = 8
@@ -25,37 +22,35 @@ struct StoredRecords: Sendable {
             CallContext(session: nil, trace: .none, readBytesMax: Limits.valueBytesMax))
     }
 
-    /// Returns the result for each record; nil if its key has no value.
-    func matches(of records: [Record]) async throws(TenonError) -> [Match?] {
+    /// Returns the result for each record.
+    func matches(of records: [Record]) async throws(TenonError) -> [Match] {
         // In the order of keys, each lane has only its share of the tablets.
         let order = records.indices.sorted { records[$0].key < records[$1].key }
         let share = max(Self.laneKeysMin, (order.count + Self.lanes - 1) / Self.lanes)
         let parts = stride(from: 0, to: order.count, by: share).map { first in
             order[first...].prefix(share).map { records[$0] }
         }
-        let found: [[Match?]]
+        let found: [[Match]]
         do {
             found = try await parts.map(width: Self.lanes) { try await read($0) }
         } catch {
             throw error as? TenonError ?? TenonError(.cancelled, .notApplied, "\(error)")
         }
-        var matches = [Match?](repeating: nil, count: records.count)
+        var matches = [Match](repeating: .absent, count: records.count)
         for (place, match) in zip(order, found.joined()) { matches[place] = match }
         return matches
     }
 
     /// Reads all keys at once, or fewer at a time if their values are too large.
-    private func read(_ records: [Record]) async throws(TenonError) -> [Match?] {
-        var matches: [Match?] = []
+    private func read(_ records: [Record]) async throws(TenonError) -> [Match] {
+        var matches: [Match] = []
         var count = records.count
         while matches.count < records.count {
             let next = records.dropFirst(matches.count).prefix(count)
             do throws(TenonError) {
                 let answers = try await keyspace.readEach(next.map(\.key))
                 matches += zip(next, answers).map { record, answer in
-                    answer.value.map {
-                        Match(version: $0.version, isEqual: $0.bytes == record.value)
-                    }
+                    answer.value.map { $0.bytes == record.value ? .equal : .other } ?? .absent
                 }
             } catch  where error.kind == .tooLarge && next.count > 1 {
                 count = next.count / 2
