@@ -137,6 +137,15 @@ class HTTP(DriverTest):
                 self.assertIn(words, line)
                 self.assertNotIn("secret", line)
 
+    def test_python_does_not_read_a_text_as_several_keys(self) -> None:
+        program = """if True:
+            import tenon
+            try:
+                tenon.Client(["http://127.0.0.1:1"], token="secret", timeout=0.1).keyspace("default").get_many("ab")
+            except TypeError as error:
+                print(error)"""
+        self.assertIn("pass a list", run(sys.executable, "-c", program, cwd=SOURCES["Python"]).stdout)
+
     def test_java_refuses_text_that_utf8_would_change(self) -> None:
         *halves, whole, binary = self.run_java(r"""
             var keys = new Tenon(List.of(words[0]), words[1]).keyspace("default");

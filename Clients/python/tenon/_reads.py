@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ._errors import Invalid
 from ._transport import Request, Transport
-from ._values import Data, Item, Json, Page, Range, bytes_in, covers, item_in, range_json, to_base64, to_bytes
+from ._values import Data, Item, Json, Page, Range, bytes_in, covers, item_in, range_json, to_base64, to_keys
 
 ALL = Range()
 PAGE_ITEMS = 1000
@@ -90,7 +90,7 @@ class Reader:
 
     def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
         """Reads several keys at one instant. Their values may have 8 MiB together."""
-        wanted = [to_bytes(key) for key in keys]
+        wanted = to_keys(keys)
         for key in wanted:
             self._require(Range.only(key))
         return self._calls.get_many(wanted)

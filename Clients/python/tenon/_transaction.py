@@ -48,6 +48,7 @@ from ._values import (
     step_json,
     to_base64,
     to_bytes,
+    to_keys,
 )
 
 Result = TypeVar("Result")
@@ -81,7 +82,7 @@ class Transaction:
 
     def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
         """Reads several keys with one request."""
-        wanted = [to_bytes(key) for key in keys]
+        wanted = to_keys(keys)
         with self._running():
             missing = [key for key in set(wanted) if not self._knows(key)]
             self._reads.update(zip(missing, self._calls.get_many(missing), strict=True))

@@ -2,6 +2,7 @@
 
 import base64
 import math
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, Self, TypeAlias
 
@@ -25,6 +26,13 @@ def to_bytes(data: Data) -> bytes:
         case tuple():
             return pack(data)
     raise TypeError(f"a key or a value is str, bytes or tuple, not {type(data).__name__}")
+
+
+def to_keys(keys: Iterable[Data]) -> list[bytes]:
+    """Returns the bytes of several keys. A single text would be read as one key for each character."""
+    if isinstance(keys, str):
+        raise TypeError("expected several keys, not one text: pass a list, or call get")
+    return [to_bytes(key) for key in keys]
 
 
 def to_base64(data: Data) -> str:
