@@ -52,8 +52,9 @@ extension Keyspace {
         while items.count < limit, bytes < readBytesMax,
             let page = try await pages.next(limit: min(limit - items.count, Keyspace.pageLimit))
         {
-            items += page.items
-            bytes += page.items.reduce(0) { $0 + weight($1) }
+            // Most reads have one page, which then needs no copy.
+            if items.isEmpty { items = page.items } else { items += page.items }
+            if readBytesMax < .max { bytes += page.items.reduce(0) { $0 + weight($1) } }
         }
         return items
     }
