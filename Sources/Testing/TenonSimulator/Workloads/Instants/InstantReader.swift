@@ -55,7 +55,10 @@ struct InstantReader {
             from: ranges[0].lower, to: ranges[ranges.count - 1].upper,
             limit: generator.pick([2, 5, 64]), staleness: staleness)
         scan.isReversed = generator.happens(percent: 50)
-        (self.way, self.scan, self.tablets, id) = (way, scan, tablets, generator.next())
+        self.way = way
+        self.scan = scan
+        self.tablets = tablets
+        id = generator.next()
         parts =
             way == .page
             ? ranges.flatMap { CutSearch.Part.parts(of: [$0], in: tablets) }
@@ -121,7 +124,9 @@ struct InstantReader {
             guard let next = try? ScanStep(of: scan, at: place, in: present, cut: cut) else {
                 preconditionFailure("the scan \(scan) cannot continue at its own position")
             }
-            (step, tablet, body) = (next, next.tablet, .scan(next.request))
+            step = next
+            tablet = next.tablet
+            body = .scan(next.request)
         }
         var call = WorkloadCall(
             body, tablet: tablet.id, timeout: .seconds(1),
@@ -135,7 +140,9 @@ struct InstantReader {
             return .getMany(keys: part.probe.keys, at: version, staleness: scan.staleness)
         }
         var page = scan
-        (page.from, page.to, page.limit) = (range.lower, range.upper, 64)
+        page.from = range.lower
+        page.to = range.upper
+        page.limit = 64
         (page.at, page.holdsHistory) = (version, false)
         return .scan(page)
     }

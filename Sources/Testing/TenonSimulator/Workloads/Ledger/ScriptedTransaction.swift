@@ -71,7 +71,9 @@ struct ScriptedTransaction {
             attempt
             ?? TransactionAttempt(padded, age: session.firstIssue, mayBeRepeated: isCommitted)
         let step = plan.nextStep(among: tablets)
-        (attempt, run, outcomes) = (plan, nil, [])
+        attempt = plan
+        run = nil
+        outcomes = []
         switch step {
         case .write(let holder): requests = [(holder, .transaction(padded))]
         case .vote(let votes):
