@@ -7,7 +7,7 @@ import PackageDescription
 let warnings: [SwiftSetting] =
     Context.environment["TENON_STRICT"] == "1" ? [.treatAllWarnings(as: .error)] : []
 
-/// The upcoming features of Swift, and the conditions of the traits.
+/// The upcoming features of Swift.
 let features: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("InternalImportsByDefault"),
@@ -15,12 +15,20 @@ let features: [SwiftSetting] = [
     .enableUpcomingFeature("InferIsolatedConformances"),
     .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
     .enableUpcomingFeature("ImmutableWeakCaptures"),
+]
+
+/// Debug builds check the invariants and can plant faults. A release build needs a trait for each.
+/// Only Tenon's own programs and tests can plant a fault: the libraries offer no way.
+let checks: [SwiftSetting] = [
+    .define("INVARIANT_CHECKS", .when(configuration: .debug)),
     .define("INVARIANT_CHECKS", .when(traits: ["InvariantChecks"])),
+    .define("PLANTED_FAULTS", .when(configuration: .debug)),
     .define("PLANTED_FAULTS", .when(traits: ["PlantedFaults"])),
 ]
 
 /// The settings of every Swift target.
-let strict: [SwiftSetting] = [.swiftLanguageMode(.v6), .strictMemorySafety()] + warnings + features
+let strict: [SwiftSetting] =
+    [.swiftLanguageMode(.v6), .strictMemorySafety()] + warnings + features + checks
 
 /// Returning a span needs this experimental feature; TenonCore alone uses it.
 let lifetimes: [SwiftSetting] = [.enableExperimentalFeature("Lifetimes")]
@@ -37,6 +45,8 @@ extension Target.Dependency {
     static var unixSignals: Self {
         .product(name: "UnixSignals", package: "swift-service-lifecycle")
     }
+    static var subprocess: Self { .product(name: "Subprocess", package: "swift-subprocess") }
+    static var systemPackage: Self { .product(name: "SystemPackage", package: "swift-system") }
     static var swiftProtobuf: Self { .product(name: "SwiftProtobuf", package: "swift-protobuf") }
     static var nioHTTP2: Self { .product(name: "NIOHTTP2", package: "swift-nio-http2") }
 
@@ -48,6 +58,14 @@ extension Target.Dependency {
         ].map { .product(name: $0, package: $1, condition: .when(traits: [$0])) }
     }
 }
+
+/// A node with all its parts, for the targets that start nodes or read their files.
+let wholeNode: [Target.Dependency] = [
+    "TenonControl", "TenonCore", "TenonDataDirectory", "TenonDirectory", "TenonKV", "TenonLog",
+    "TenonNode", "TenonNodeLoop", "TenonNodeSettings", "TenonPeerWire", "TenonPeers",
+    "TenonPlacement", "TenonRaft", "TenonReplica", "TenonReplicaHost", "TenonRequestGate",
+    "TenonStore", "TenonWaiting", "TenonWire",
+]
 
 /// Deterministic logic, with only the toolchain and liblz4.
 let engine: [Target] = [
@@ -64,38 +82,71 @@ let engine: [Target] = [
     .target(name: "TenonKV", dependencies: ["TenonCore", "TenonStore"]),
     .target(name: "TenonDirectory", dependencies: ["TenonCore", "TenonPlacement", "TenonWire"]),
     .target(
-        name: "TenonNodeBase",
+        name: "TenonNodeSettings",
+        dependencies: ["TenonCore", "TenonKV", "TenonPlacement", "TenonStore", "TenonWire"]),
+    .target(
+        name: "TenonDataDirectory",
+        dependencies: ["TenonCore", "TenonNodeSettings", "TenonStore", "TenonWire"]),
+    .target(
+        name: "TenonPeerWire",
         dependencies: [
-            "TenonCore", "TenonDirectory", "TenonKV", "TenonLog", "TenonPlacement", "TenonRaft",
-            "TenonStore", "TenonWire",
+            "TenonCore", "TenonDirectory", "TenonKV", "TenonPlacement", "TenonRaft", "TenonStore",
+            "TenonWire",
+        ]),
+    .target(
+        name: "TenonNodeLoop",
+        dependencies: [
+            "TenonCore", "TenonDataDirectory", "TenonDirectory", "TenonKV", "TenonLog",
+            "TenonNodeSettings", "TenonPeerWire", "TenonRaft", "TenonStore", "TenonWire",
         ]),
     .target(
         name: "TenonPeers",
         dependencies: [
-            "TenonCompression", "TenonCore", "TenonLog", "TenonNodeBase", "TenonRaft", "TenonStore",
-            "TenonWire",
+            "TenonCompression", "TenonCore", "TenonDataDirectory", "TenonLog", "TenonNodeLoop",
+            "TenonNodeSettings", "TenonPeerWire", "TenonRaft", "TenonStore", "TenonWire",
         ]),
+    .target(
+        name: "TenonWaiting",
+        dependencies: ["TenonCore", "TenonKV", "TenonNodeSettings", "TenonWire"]),
     .target(
         name: "TenonRequestGate",
         dependencies: [
-            "TenonCore", "TenonKV", "TenonNodeBase", "TenonWire",
+            "TenonCore", "TenonDataDirectory", "TenonKV", "TenonNodeLoop", "TenonNodeSettings",
+            "TenonPeerWire", "TenonWaiting", "TenonWire",
         ]),
     .target(
         name: "TenonReplica",
         dependencies: [
-            "TenonCore", "TenonDirectory", "TenonKV", "TenonLog", "TenonNodeBase", "TenonPlacement",
-            "TenonRaft", "TenonRequestGate", "TenonStore", "TenonWire",
+            "TenonCore", "TenonDataDirectory", "TenonDirectory", "TenonKV", "TenonLog",
+            "TenonNodeLoop", "TenonNodeSettings", "TenonPeerWire", "TenonPlacement", "TenonRaft",
+            "TenonStore", "TenonWaiting", "TenonWire",
+        ]),
+    .target(
+        name: "TenonReplicaHost",
+        dependencies: [
+            "TenonCore", "TenonDataDirectory", "TenonDirectory", "TenonKV", "TenonLog",
+            "TenonNodeLoop", "TenonNodeSettings", "TenonPeerWire", "TenonPeers", "TenonRaft",
+            "TenonReplica", "TenonRequestGate", "TenonStore", "TenonWaiting", "TenonWire",
+        ]),
+    .target(
+        name: "TenonControl",
+        dependencies: [
+            "TenonCore", "TenonDataDirectory", "TenonDirectory", "TenonKV", "TenonLog",
+            "TenonNodeLoop", "TenonNodeSettings", "TenonPeerWire", "TenonPeers", "TenonPlacement",
+            "TenonRaft", "TenonReplica", "TenonReplicaHost", "TenonRequestGate", "TenonStore",
+            "TenonWaiting", "TenonWire",
         ]),
     .target(
         name: "TenonNode",
         dependencies: [
-            "TenonCore", "TenonDirectory", "TenonKV", "TenonLog", "TenonNodeBase", "TenonPeers",
-            "TenonPlacement", "TenonRaft", "TenonReplica", "TenonRequestGate", "TenonStore",
-            "TenonWire",
+            "TenonControl", "TenonCore", "TenonDataDirectory", "TenonDirectory", "TenonKV",
+            "TenonLog", "TenonNodeLoop", "TenonNodeSettings", "TenonPeerWire", "TenonPeers",
+            "TenonRaft", "TenonReplica", "TenonReplicaHost", "TenonRequestGate", "TenonStore",
+            "TenonWaiting", "TenonWire",
         ]),
     .target(
         name: "TenonRecovery",
-        dependencies: ["TenonCore", "TenonRaft", "TenonLog", "TenonWire", "TenonKV", "TenonNode"]),
+        dependencies: wholeNode),
 ]
 
 /// The client library.
@@ -141,13 +192,11 @@ let server: [Target] = [
         ]),
     .target(
         name: "TenonServer",
-        dependencies: [
-            "TenonKeys", "TenonSecurity", "TenonClient", "TenonAudit", "TenonHTTP",
-            "TenonOperations", "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode",
-            "TenonText", "CTenon", .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-            .nioCore, .nioPosix, .logging,
-            .product(name: "Configuration", package: "swift-configuration"),
-            .product(name: "SystemPackage", package: "swift-system"),
+        dependencies: wholeNode + [
+            "CTenon", "TenonAudit", "TenonClient", "TenonDispatch", "TenonHTTP", "TenonKeys",
+            "TenonOperations", "TenonSecurity", "TenonText",
+            .product(name: "NIOConcurrencyHelpers", package: "swift-nio"), .nioCore, .nioPosix,
+            .logging,
         ]),
 ]
 
@@ -178,7 +227,8 @@ let gateway: [Target] = [
         name: "tenon-gateway",
         dependencies: [
             "TenonGateway", "TenonEtcd", "TenonClient", "TenonSecurity", "TenonText",
-            "TenonEtcdMigration", "TenonCore", .argumentParser, .nioCore, .nioPosix, .unixSignals,
+            "TenonEtcdMigration", "TenonDispatch", "TenonCore", .argumentParser, .nioCore,
+            .nioPosix, .unixSignals,
         ]),
 ]
 
@@ -197,31 +247,32 @@ let tools: [Target] = [
         ]),
     .target(name: "TenonTransfer", dependencies: ["TenonText", "TenonCore"]),
     .systemLibrary(name: "CExpat", pkgConfig: "expat", providers: [.apt(["libexpat1-dev"])]),
+    // It has no `pkgConfig`, which would link the library: the program loads it at its first use.
+    .systemLibrary(name: "CCurl"),
     .target(
         name: "TenonBackup",
         dependencies: [
-            "TenonKeys", "CExpat", "TenonCompression", "TenonDirectory", "TenonAudit",
+            "TenonKeys", "CCurl", "CExpat", "TenonCompression", "TenonDirectory", "TenonAudit",
             "TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore", .nioCore,
-            .nioPosix, .nioHTTP1,
+            .nioPosix,
         ]),
     .target(
         name: "TenonFolders",
-        dependencies: [
-            "TenonCompression", "TenonCore", "TenonKeys", "TenonLocalCluster", "TenonLog",
-            "TenonNode", "TenonRecovery", "TenonSecurity", "TenonServer", "TenonStore", "TenonText",
-            "TenonWire",
+        dependencies: wholeNode + [
+            "TenonCompression", "TenonKeys", "TenonLocalCluster", "TenonRecovery", "TenonSecurity",
+            "TenonServer", "TenonText", .systemPackage,
         ]),
     .target(
         name: "TenonDeploy",
-        dependencies: [
-            "TenonAuthority", "TenonClient", "TenonCore", "TenonDirectory", "TenonNode",
-            "TenonOperations", "TenonSecurity", "TenonServer", "TenonText", "TenonWire",
+        dependencies: wholeNode + [
+            "TenonAuthority", "TenonClient", "TenonOperations", "TenonSecurity", "TenonServer",
+            "TenonText",
         ]),
     .target(
         name: "TenonTerminal",
         dependencies: [
             "TenonAudit", "TenonBackup", "TenonClient", "TenonCore", "TenonLocalCluster",
-            "TenonSecurity", "TenonText", .argumentParser,
+            "TenonSecurity", "TenonText", .argumentParser, .systemPackage,
         ]),
     .target(
         name: "TenonDataCommands",
@@ -230,15 +281,16 @@ let tools: [Target] = [
             "TenonLocalCluster", "TenonOperations", "TenonRequests", "TenonSecurity",
             "TenonTerminal", "TenonText", "TenonTransfer", "TenonWire",
             .product(name: "Histogram", package: "hdrhistogram-swift"), .argumentParser,
+            .systemPackage,
         ]),
     .executableTarget(
         name: "tenon",
-        dependencies: [
-            "TenonKeys", "TenonDrillSuite", "TenonDataCommands", "TenonTerminal", "TenonAudit",
-            "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonDrills",
-            "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText", "TenonBackup",
-            "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire", "TenonCore",
-            "TenonReports", "TenonFolders", "TenonDeploy", .argumentParser, .logging, .unixSignals,
+        dependencies: wholeNode + [
+            "TenonAudit", "TenonAuthority", "TenonBackup", "TenonClient", "TenonDataCommands",
+            "TenonDeploy", "TenonDrillSuite", "TenonFolders", "TenonKeys", "TenonLocalCluster",
+            "TenonOperations", "TenonRecovery", "TenonReports", "TenonSecurity", "TenonServer",
+            "TenonTerminal", "TenonText", .argumentParser, .logging, .unixSignals, .subprocess,
+            .systemPackage,
         ]),
 ]
 
@@ -247,17 +299,14 @@ let testing: [Target] = [
     .target(name: "TenonChecker", dependencies: ["TenonCore"]),
     .target(
         name: "TenonSimulator",
-        dependencies: [
-            "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonDispatch", "TenonWire",
-            "TenonKV", "TenonNode", "TenonChecker", "TenonDirectory",
-        ]),
+        dependencies: wholeNode + ["TenonChecker", "TenonDispatch"]),
     .target(
         name: "TenonMemory",
-        dependencies: [
-            "TenonClient", "TenonSimulator", "TenonNode", "TenonLog", "TenonDispatch", "TenonWire",
-            "TenonText", "TenonCore", .nioCore,
+        dependencies: wholeNode + [
+            "TenonClient", "TenonDispatch", "TenonSimulator", "TenonText", .nioCore,
         ]),
-    .target(name: "TenonHistory", dependencies: ["TenonText", "TenonChecker", "TenonCore"]),
+    .target(name: "TenonTestTraits"),
+    .target(name: "TenonHistory", dependencies: ["TenonChecker", "TenonCore", "TenonText"]),
     .target(
         name: "TenonLocalCluster",
         dependencies: [
@@ -277,56 +326,62 @@ let testing: [Target] = [
             "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
             "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
             "TenonRecovery", "TenonWire", "TenonCore", "TenonReports", "TenonPlacement",
-            "TenonDirectory", .nioCore,
+            "TenonDirectory", .nioCore, .subprocess, .systemPackage,
         ]),
     // Whole clusters under virtual time, from seeds. No NIO in it.
     .executableTarget(
         name: "tenon-sim",
         dependencies: [
-            "TenonSimulator", "TenonHistory", "TenonChecker", "TenonCore", .argumentParser,
+            "TenonChecker", "TenonCore", "TenonHistory", "TenonSimulator", "TenonText",
+            .argumentParser, .subprocess, .systemPackage,
         ]),
 ]
 
 let tests: [Target] = [
     .testTarget(name: "TenonCoreTests", dependencies: ["TenonCore", "TenonCompression"]),
     .testTarget(
-        name: "TenonRaftTests", dependencies: ["TenonRaft", "TenonPlacement", "TenonCore"]),
-    .testTarget(name: "TenonLogTests", dependencies: ["TenonLog", "TenonCore", "TenonSimulator"]),
+        name: "TenonRaftTests",
+        dependencies: ["TenonCore", "TenonPlacement", "TenonRaft", "TenonTestTraits"]),
     .testTarget(
-        name: "TenonStoreTests", dependencies: ["TenonStore", "TenonCore", "TenonSimulator"]),
-    .testTarget(name: "TenonPlacementTests", dependencies: ["TenonPlacement", "TenonCore"]),
-    .testTarget(name: "TenonWireTests", dependencies: ["TenonWire", "TenonCore"]),
+        name: "TenonLogTests",
+        dependencies: ["TenonCore", "TenonLog", "TenonSimulator", "TenonTestTraits"]),
+    .testTarget(
+        name: "TenonStoreTests",
+        dependencies: ["TenonCore", "TenonSimulator", "TenonStore", "TenonTestTraits"]),
+    .testTarget(
+        name: "TenonPlacementTests",
+        dependencies: ["TenonCore", "TenonPlacement", "TenonTestTraits"]),
+    .testTarget(
+        name: "TenonWireTests", dependencies: ["TenonCore", "TenonTestTraits", "TenonWire"]),
     .testTarget(
         name: "TenonKVTests",
-        dependencies: ["TenonKV", "TenonStore", "TenonCore", "TenonSimulator"]),
+        dependencies: ["TenonCore", "TenonKV", "TenonSimulator", "TenonStore", "TenonTestTraits"]),
     .testTarget(
         name: "TenonDirectoryTests",
-        dependencies: ["TenonDirectory", "TenonPlacement", "TenonWire", "TenonCore"]),
+        dependencies: [
+            "TenonCore", "TenonDirectory", "TenonPlacement", "TenonTestTraits", "TenonWire",
+        ]),
     .testTarget(
         name: "TenonNodeTests",
-        dependencies: [
-            "TenonNode", "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonWire", "TenonKV",
-            "TenonSimulator", "TenonChecker", "TenonDirectory", "TenonRecovery", "TenonDispatch",
-            "TenonPlacement", "TenonNodeBase", "TenonPeers", "TenonReplica", "TenonRequestGate",
+        dependencies: wholeNode + [
+            "TenonChecker", "TenonDispatch", "TenonRecovery", "TenonSimulator", "TenonTestTraits",
         ]),
     .testTarget(
         name: "TenonMigrationTests",
-        dependencies: [
-            "TenonNode", "TenonCore", "TenonWire", "TenonSimulator", "TenonDirectory", "TenonKV",
-            "TenonRaft", "TenonNodeBase", "TenonReplica",
-        ]),
+        dependencies: wholeNode + ["TenonRecovery", "TenonSimulator", "TenonTestTraits"]),
     .testTarget(
-        name: "TenonCheckerTests", dependencies: ["TenonChecker", "TenonHistory", "TenonCore"]),
+        name: "TenonCheckerTests",
+        dependencies: ["TenonChecker", "TenonCore", "TenonHistory", "TenonTestTraits"]),
     .testTarget(name: "TenonTextTests", dependencies: ["TenonText", "TenonCore"]),
     .testTarget(
         name: "TenonTransferTests", dependencies: ["TenonTransfer", "TenonText", "TenonCore"]),
     .testTarget(
-        name: "TenonHistoryTests", dependencies: ["TenonHistory", "TenonChecker", "TenonCore"]),
+        name: "TenonHistoryTests",
+        dependencies: ["TenonHistory", "TenonText", "TenonChecker", "TenonCore"]),
     .testTarget(
         name: "TenonSimulatorTests",
-        dependencies: [
-            "TenonSimulator", "TenonChecker", "TenonNode", "TenonWire", "TenonCore",
-            "TenonDirectory", "tenon-sim", "TenonLog", "TenonRaft",
+        dependencies: wholeNode + [
+            "TenonChecker", "TenonSimulator", "TenonTestTraits", "tenon-sim",
         ]),
     .testTarget(
         name: "TenonSecurityTests",
@@ -336,16 +391,16 @@ let tests: [Target] = [
         ]),
     .testTarget(
         name: "TenonServerTests",
-        dependencies: [
-            "TenonKeys", "TenonServer", "TenonCore", "TenonLog", "TenonStore", "TenonWire",
-            "TenonNode", "TenonDirectory", "TenonAuthority", "TenonLocalCluster", "TenonClient",
-            "TenonSecurity", "TenonText", .logging, .nioCore, .nioPosix,
+        dependencies: wholeNode + [
+            "TenonAuthority", "TenonClient", "TenonKeys", "TenonLocalCluster", "TenonSecurity",
+            "TenonServer", "TenonTestTraits", "TenonText", .logging, .nioCore, .nioPosix,
         ]),
     .testTarget(
         name: "TenonClientTests",
         dependencies: [
             "TenonAuthority", "TenonClient", "TenonCore", "TenonDispatch", "TenonSecurity",
-            "TenonText", "TenonWire", .coreMetrics, .logging, .nioCore, .nioPosix,
+            "TenonTestTraits", "TenonText", "TenonWire", .coreMetrics, .logging, .nioCore,
+            .nioPosix,
             .product(
                 name: "InMemoryTracing", package: "swift-distributed-tracing",
                 condition: .when(traits: ["Tracing"])),
@@ -357,37 +412,36 @@ let tests: [Target] = [
         ]),
     .testTarget(
         name: "TenonOperationsTests",
-        dependencies: [
-            "TenonOperations", "TenonReports", "TenonAudit", "TenonText", "TenonWire", "TenonCore",
-            "TenonDirectory", "TenonPlacement", "TenonNode", "TenonSimulator", "TenonRecovery",
-            "TenonReplica",
+        dependencies: wholeNode + [
+            "TenonAudit", "TenonOperations", "TenonRecovery", "TenonReports", "TenonSimulator",
+            "TenonTestTraits", "TenonText",
         ]),
     .testTarget(
         name: "TenonBackupTests",
         dependencies: [
-            "TenonBackup", "TenonClient", "TenonKV", "TenonStore", "TenonSimulator", "TenonAudit",
-            "TenonKeys", "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
+            "TenonAudit", "TenonBackup", "TenonClient", "TenonCore", "TenonKV", "TenonKeys",
+            "TenonSecurity", "TenonSimulator", "TenonStore", "TenonTestTraits", "TenonWire",
+            .nioCore, .nioPosix, .nioHTTP1,
         ]),
     .testTarget(
         name: "TenonHTTPTests",
         dependencies: [
-            "TenonHTTP", "TenonOperations", "TenonRequests", "TenonClient", "TenonWire",
-            "TenonCore", .nioCore, .nioPosix, .nioHTTP1,
+            "TenonClient", "TenonCore", "TenonHTTP", "TenonOperations", "TenonRequests",
+            "TenonTestTraits", "TenonWire", .nioCore, .nioPosix, .nioHTTP1,
         ]),
     .testTarget(
         name: "TenonDrillsTests",
-        dependencies: [
-            "TenonDrillSuite", "TenonDrills", "TenonLocalCluster", "TenonChecker", "TenonClient",
-            "TenonNode", "TenonDirectory", "TenonRecovery", "TenonStore", "TenonWire", "TenonCore",
-            "TenonReports", "TenonOperations", "TenonText",
+        dependencies: wholeNode + [
+            "TenonChecker", "TenonClient", "TenonDrillSuite", "TenonDrills", "TenonLocalCluster",
+            "TenonOperations", "TenonRecovery", "TenonReports", "TenonTestTraits", "TenonText",
         ]),
     .testTarget(
         name: "TenonCommandTests",
-        dependencies: [
-            "TenonDataCommands", "TenonTerminal", "tenon", "TenonOperations", "TenonRequests",
-            "TenonLocalCluster", "TenonClient", "TenonText", "TenonPlacement", "TenonServer",
-            "TenonNode", "TenonRecovery", "TenonWire", "TenonCore", "TenonDeploy", "TenonSecurity",
-            "TenonAuthority", .argumentParser,
+        dependencies: wholeNode + [
+            "TenonAuthority", "TenonClient", "TenonDataCommands", "TenonDeploy", "TenonFolders",
+            "TenonLocalCluster", "TenonOperations", "TenonRecovery", "TenonRequests",
+            "TenonSecurity", "TenonServer", "TenonTerminal", "TenonTestTraits", "TenonText",
+            "tenon", .argumentParser,
         ]),
     .testTarget(
         name: "TenonEtcdTests",
@@ -398,8 +452,7 @@ let tests: [Target] = [
     .executableTarget(
         name: "scenario-driver",
         dependencies: [
-            "TenonClient", "TenonCore", "TenonDrills", "TenonLocalCluster", "TenonSecurity",
-            "TenonText",
+            "TenonClient", "TenonDrills", "TenonLocalCluster", "TenonSecurity", "TenonText",
         ], path: "Tests/Clients/swift"),
     // Reads the records that the library of each release wrote. Tests/Golden/records starts it.
     .executableTarget(
@@ -408,9 +461,9 @@ let tests: [Target] = [
     .testTarget(
         name: "EndToEndTests",
         dependencies: [
-            "TenonFolders", "TenonAuthority", "TenonSecurity", "TenonText", "TenonWire",
-            "TenonDrills", "TenonLocalCluster", "TenonClient", "TenonDispatch", "TenonChecker",
-            "TenonMemory", "TenonCore",
+            "TenonAuthority", "TenonClient", "TenonCore", "TenonDispatch", "TenonDrills",
+            "TenonFolders", "TenonLocalCluster", "TenonMemory", "TenonSecurity", "TenonTestTraits",
+            "TenonText", "TenonWire",
         ]),
 ]
 
@@ -439,11 +492,10 @@ let package = Package(
             name: "Configuration", description: "Read the client's settings from a ConfigReader."),
         .trait(
             name: "InvariantChecks",
-            description:
-                "Check the dear invariants on the exit of every mutation (tests, simulation)."),
+            description: "Check the expensive invariants also in a release build."),
         .trait(
             name: "PlantedFaults",
-            description: "Let tenon-sim plant faults, to show that its checks see them.",
+            description: "Let a release build plant faults, to show that the checks see them.",
             enabledTraits: ["InvariantChecks"]),
     ],
     dependencies: [
@@ -452,12 +504,13 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
         .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
-        .package(url: "https://github.com/apple/swift-configuration", from: "1.4.0", traits: []),
         .package(url: "https://github.com/apple/swift-system", from: "1.6.0"),
+        .package(url: "https://github.com/swiftlang/swift-subprocess", from: "1.0.0", traits: []),
         .package(
             url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
-        // Only the trait Tracing compiles this one.
+        // Only the traits Configuration and Tracing compile these two.
+        .package(url: "https://github.com/apple/swift-configuration", from: "1.4.0", traits: []),
         .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
         // Only tenon-gateway compiles these two.
         .package(url: "https://github.com/apple/swift-nio-http2", from: "1.46.0"),
@@ -470,6 +523,20 @@ let package = Package(
 for target in package.targets
 where !target.name.hasPrefix("C") && target.name != "TenonEtcdMessages" {
     target.swiftSettings = strict + (target.swiftSettings ?? [])
+}
+
+// SwiftPM has no setting for the two flags below. No library depends on these targets.
+// This code runs once for each command, or waits for other processes. Optimising it would only
+// lengthen the build.
+for target in package.targets
+where ["tenon", "TenonDeploy", "TenonDrillSuite", "TenonReports"].contains(target.name) {
+    target.swiftSettings?.append(.unsafeFlags(["-Onone"]))
+}
+// The programs make their table of library functions read-only at their start.
+for target in package.targets where ["tenon", "tenon-gateway"].contains(target.name) {
+    target.linkerSettings = [
+        .unsafeFlags(["-Xlinker", "-zrelro", "-Xlinker", "-znow"], .when(configuration: .release))
+    ]
 }
 
 // SwiftPM builds all tests, even to run a few. So `deploy/test` names the tests that it needs in

@@ -1,7 +1,8 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
-@Suite("The advice of the status", .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite("The advice of the status", .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct AdviceCommandTests {
     private struct Status: Decodable {
         struct Step: Decodable { var command: [String]? }

@@ -1,11 +1,12 @@
 import Foundation
 import TenonClient
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 /// The audit log of real nodes.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct AuditLogTests {
     @Test
     func `every acknowledged write of a strict keyspace is in the chain, also across a crash`()

@@ -1,7 +1,8 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
-@Suite("Benchmarks", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite("Benchmarks", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct BenchTests {
     @Test func `a benchmark stores its keys again if their values have another size`()
         async throws
@@ -65,7 +66,8 @@ struct BenchTests {
                 "--clients", "4", "--client-threads", "2", "--connections", "3", "--seconds", "0.2",
                 "--json")
             #expect(run.exitCode == 0, "\(run.output)\(run.errors)")
-            #expect(run.output.contains(#""clientThreads":2,"connections":3"#))
+            #expect(run.output.contains(#""clientThreads":2,"#))
+            #expect(run.output.contains(#""connections":3,"#))
         }
     }
 

@@ -2,18 +2,12 @@ import Foundation
 import Glibc
 import TenonCore
 
-/// The program under test: `TENON_BINARY`, or the release build of this package.
+/// The program under test: `TENON_BINARY`, or the one that was built together with these tests.
 enum Binary {
-    static let path: String = {
-        if let path = ProcessInfo.processInfo.environment["TENON_BINARY"] { return path }
-        return URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-            .deletingLastPathComponent().appending(path: ".build/release/tenon").path
-    }()
-
-    /// Without it the suites are skipped: `deploy/test` builds it first.
-    static var isThere: Bool { FileManager.default.isExecutableFile(atPath: path) }
-
-    static let whyNot = "no program at \(path): build it with swift build -c release"
+    static let path =
+        ProcessInfo.processInfo.environment["TENON_BINARY"]
+        ?? URL(filePath: "/proc/self/exe").resolvingSymlinksInPath().deletingLastPathComponent()
+        .appending(path: "tenon").path
 
     /// What a run of the program left.
     struct Result: Sendable {

@@ -1,8 +1,9 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 /// Keys, values and secrets with a known text must appear in no output and on no wire.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct CanaryTests {
     private static let key = "canary-key-16byt"
     private static let value = "canary-value"
@@ -85,7 +86,7 @@ struct CanaryTests {
     }
 
     /// The run without TLS proves that the capture would show a leak.
-    @Test(.enabled(if: geteuid() == 0), arguments: [false, true])
+    @Test(.needs(.root), arguments: [false, true])
     func `a capture shows keys and values only without TLS`(isInsecure: Bool) async throws {
         try await TestCluster.with(options: isInsecure ? ["insecure"] : []) { cluster in
             let ports = cluster.endpoints.split(separator: ",").map {

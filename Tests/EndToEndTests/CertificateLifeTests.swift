@@ -2,11 +2,12 @@ import Foundation
 import TenonClient
 import TenonCore
 import TenonSecurity
+import TenonTestTraits
 import TenonWire
 import Testing
 
 /// Certificates of real nodes and clients that change, break and expire.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct CertificateLifeTests {
     @Test func `a client is disconnected on the date, and returns with new files`() async throws {
         try await TestCluster.with(nodes: 1) { cluster in

@@ -1,6 +1,8 @@
+import TenonTestTraits
 import Testing
 
-/// Lets each test of a suite wait until few enough other tests run their clusters.
+/// Lets each test of a suite wait for the tests that compute, and then until few enough other
+/// tests run their clusters.
 struct ClusterSlotTrait: SuiteTrait, TestTrait, TestScoping {
     var isRecursive: Bool { true }
 
@@ -13,6 +15,7 @@ struct ClusterSlotTrait: SuiteTrait, TestTrait, TestScoping {
         for test: Test, testCase: Test.Case?,
         performing function: @concurrent @Sendable () async throws -> Void
     ) async throws {
+        await WaitsTrait.letOthersCompute()
         await ClusterSlots.shared.take()
         var failure: (any Error)?
         do { try await function() } catch { failure = error }

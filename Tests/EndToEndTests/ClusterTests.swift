@@ -1,10 +1,11 @@
 import Foundation
 import TenonDrills
+import TenonTestTraits
 import Testing
 
 @Suite(
     "A cluster of real processes", .serialized, .clusterSlot, .hangLimit,
-    .enabled(if: Binary.isThere))
+    .needs(.releaseProgram))
 struct ClusterTests {
     @Test("What is put is read, conditions hold, what is deleted is gone", arguments: [1, 8])
     func basics(tablets: Int) async throws {

@@ -1,9 +1,10 @@
 import Foundation
 import TenonClient
+import TenonTestTraits
 import Testing
 
 /// Replaced data on real nodes: its history, and its removal.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct CompactTests {
     @Test func `a compaction keeps the history of a replaced range, and names a dead node`()
         async throws

@@ -1,9 +1,10 @@
 import Foundation
 import TenonClient
+import TenonTestTraits
 import Testing
 
 /// Transactions over tablets, watches, expiry and locks on real nodes.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct CoordinationTests {
     /// Runs `body` on three tablets. The keys `!…` and `~…` are in different tablets.
     private func withKeys(nodes: Int = 3, _ body: (TestCluster, Keyspace) async throws -> Void)

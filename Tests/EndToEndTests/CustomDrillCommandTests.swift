@@ -1,7 +1,8 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
-@Suite("The drill custom", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite("The drill custom", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct CustomDrillCommandTests {
     private struct Report: Decodable {
         var lostNodes: [String]

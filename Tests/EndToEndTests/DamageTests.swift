@@ -1,8 +1,9 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 @Suite(
-    "Damaged files", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+    "Damaged files", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct DamageTests {
     @Test("A log with a torn tail is cut there, and says so")
     func tornTail() async throws {

@@ -1,8 +1,9 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 /// `tenon deploy` with real nodes on loopback. `Tests/Deploy` adds systemd, Ansible and Kubernetes.
-@Suite("A cluster from a file", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite("A cluster from a file", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 final class DeployTests {
     private let root = NSTemporaryDirectory() + "tenon-e2e-\(UUID().uuidString)"
     /// Each run has addresses of its own.

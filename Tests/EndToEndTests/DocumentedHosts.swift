@@ -11,8 +11,6 @@ final class DocumentedHosts {
     /// The IDs that the document shows, with those of this run.
     private var identifiers: [String: String] = [:]
 
-    static var canRun: Bool { geteuid() == 0 }
-
     static func with(_ body: (DocumentedHosts) async throws -> Void) async throws {
         let hosts = DocumentedHosts()
         defer { hosts.stop() }

@@ -1,4 +1,5 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 /// Every command of the tutorial and the guides does what the document shows.
@@ -6,7 +7,7 @@ import Testing
 /// `Tests/Hosts/test_guides.py` runs the guides that need several hosts.
 @Suite(
     "Commands in documents", .serialized, .clusterSlot, .hangLimit,
-    .enabled(if: Binary.isThere && DocumentedHosts.canRun))
+    .needs(.releaseProgram), .needs(.root))
 struct DocumentedSessionTests {
     @Test(
         "The commands of a document give its outputs",

@@ -1,10 +1,11 @@
 import Foundation
 import TenonFolders
 import TenonLocalCluster
+import TenonTestTraits
 import Testing
 
 /// The steps of "Encrypt the backup" in Docs/Guides/Backup.md.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct EncryptedRestoreTests {
     private let folder = NSTemporaryDirectory() + "tenon-encrypted-\(UUID().uuidString)"
     private let canary = "q7Zk2mXw9RtBv4Hn"

@@ -1,8 +1,9 @@
 import Foundation
 import TenonClient
+import TenonTestTraits
 import Testing
 
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct EverydayCommandTests {
     @Test func `commands find only the user's own local cluster`() async throws {
         try await TestCluster.with(nodes: 1) { cluster in

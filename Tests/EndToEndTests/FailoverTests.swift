@@ -2,7 +2,7 @@ import TenonDrills
 import Testing
 
 /// The drill of `Docs/Guides/Drills.md`. It uses only the public API of TenonDrills.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit)
 struct FailoverTests {
     @Test func `transfers survive the loss of the leader`() async throws {
         try await LocalCluster.withCluster(nodes: 3, program: Binary.path) { cluster in

@@ -1,8 +1,9 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 @Suite(
-    "Faults by order", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+    "Faults by order", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct FaultInjectionTests {
     @Test("A node that was not told to take orders refuses them and says what to do")
     func denied() async throws {

@@ -1,10 +1,11 @@
 import Foundation
 import TenonClient
+import TenonTestTraits
 import Testing
 
 /// Programs as a new user writes them: `import TenonClient` alone gives all names.
 @Suite(
-    "First programs", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+    "First programs", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct FirstProgramTests {
     private struct Account: Codable, Equatable {
         var owner: String

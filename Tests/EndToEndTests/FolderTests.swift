@@ -1,10 +1,11 @@
 import Foundation
 import TenonLocalCluster
+import TenonTestTraits
 import Testing
 
 @Suite(
     "Data folders that are not what they were (Rules I1, I2)", .serialized,
-    .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+    .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct FolderTests {
     private let files = FileManager.default
 

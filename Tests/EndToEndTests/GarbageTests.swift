@@ -1,9 +1,10 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 /// The nodes run without TLS, so that the bytes reach the decoder of frames.
 @Suite(
-    "Garbage on a port", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+    "Garbage on a port", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct GarbageTests {
     /// A frame's header: the length after it, a checksum, what is said to follow.
     private static func frameHeader(length: UInt32) -> [UInt8] {

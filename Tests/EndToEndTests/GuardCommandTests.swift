@@ -1,8 +1,9 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 /// The commands for held values, covers and the way out, on a real node (Rules H1, H4 and H5).
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct GuardCommandTests {
     @Test func `old rounds stay under a hold, and until two persons agree`() async throws {
         try await TestCluster.with(nodes: 1) { cluster in

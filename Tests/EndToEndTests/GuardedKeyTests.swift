@@ -1,8 +1,9 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 /// The commands that hand out or destroy keys, while the two-person rule is on.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct GuardedKeyTests {
     private let folder = NSTemporaryDirectory() + "tenon-guarded-\(UUID().uuidString)"
     private var backup: String { folder + "/backup" }

@@ -1,7 +1,8 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
-@Suite("Imports", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite("Imports", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct ImportTests {
     /// Runs an import of `lines` from a file.
     private func run(

@@ -1,8 +1,9 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 /// The commands about keys say only what they have checked.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct KeyEvidenceTests {
     private let folder = NSTemporaryDirectory() + "tenon-evidence-\(UUID().uuidString)"
     private var master: String { folder + "/master" }

@@ -1,11 +1,12 @@
 import Foundation
 import TenonClient
 import TenonCore
+import TenonTestTraits
 import TenonText
 import Testing
 
 /// `Examples/Ledger` on real nodes.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct LedgerDrillTests {
     private typealias Transfer = Ledger.Transfer
 

@@ -1,8 +1,9 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 /// The whole job of `tenon lock` ends before the lock passes on.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct LockJobTests {
     /// The processes of a running job.
     private struct Job {

@@ -1,7 +1,8 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
-@Suite("A new disk", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite("A new disk", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct NewDiskTests {
     @Test("It joins with the old command and new certificates, and the old disk ends its node")
     func oldCommand() async throws {

@@ -1,8 +1,9 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 /// An option that an operator omits or misspells changes nothing in silence.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct OmissionTests {
     @Test func `a change keeps what it does not name, and a revocation misses nothing`()
         async throws

@@ -1,9 +1,10 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 @Suite(
     "Recovery by an operator (Rule C10)", .serialized, .clusterSlot, .hangLimit,
-    .enabled(if: Binary.isThere))
+    .needs(.releaseProgram))
 struct OperatorRecoveryTests {
     private let files = FileManager.default
 

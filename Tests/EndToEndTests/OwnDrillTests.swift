@@ -1,10 +1,11 @@
 import Foundation
 import TenonDrills
+import TenonTestTraits
 import Testing
 
 /// Drills that a test of another package runs on real nodes.
 @Suite(
-    "Drills of your own", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+    "Drills of your own", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct OwnDrillTests {
     private struct WrongSum: Error {}
 

@@ -1,9 +1,10 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 @Suite(
     "Scripts through tenon pipe", .serialized, .clusterSlot, .hangLimit,
-    .enabled(if: Binary.isThere)
+    .needs(.releaseProgram)
 )
 struct PipeTests {
     @Test func `a line above the limit is answered and skipped`() async throws {

@@ -1,8 +1,9 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 /// The commands for the recovery key, exports and certificates, on a real node.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct RecoveryKeyCommandTests {
     private let folder = NSTemporaryDirectory() + "tenon-recovery-\(UUID().uuidString)"
     private let golden =

@@ -1,9 +1,10 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 @Suite(
     "What a cluster has after it stood still", .serialized, .clusterSlot, .hangLimit,
-    .enabled(if: Binary.isThere))
+    .needs(.releaseProgram))
 struct RecoveryTests {
     @Test("After all nodes were killed at once everything acknowledged is there")
     func allKilled() async throws {

@@ -1,9 +1,10 @@
 import Foundation
 import TenonDrills
 import TenonLocalCluster
+import TenonTestTraits
 import Testing
 
-@Suite("What a node refuses", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite("What a node refuses", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct RefusalTests {
     @Test("A port in use, a folder in use and a folder of another node are errors at once")
     func wrongFolders() async throws {

@@ -1,9 +1,10 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 @Suite(
     "A node that leaves", .serialized, .clusterSlot, .hangLimit,
-    .enabled(if: Binary.isThere))
+    .needs(.releaseProgram))
 struct RemovalTests {
     @Test("It stays while a tablet has no leader to say that nothing is on it, and says so")
     func leaderless() async throws {

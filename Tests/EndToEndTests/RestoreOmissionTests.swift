@@ -1,8 +1,9 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 /// Backups and restores leave nothing out, and let no version go back, unless an option accepts it.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct RestoreOmissionTests {
     private let backup = NSTemporaryDirectory() + "tenon-backup-\(UUID().uuidString)"
 

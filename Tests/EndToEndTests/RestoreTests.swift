@@ -1,12 +1,13 @@
 import Foundation
 import TenonClient
 import TenonDispatch
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @Suite(
     "Backup and restore with real nodes", .serialized, .clusterSlot, .hangLimit,
-    .enabled(if: Binary.isThere))
+    .needs(.releaseProgram))
 struct RestoreTests {
     private let backup = NSTemporaryDirectory() + "tenon-backup-\(UUID().uuidString)"
 
@@ -20,10 +21,14 @@ struct RestoreTests {
     }
 
     @Test func `the drill restores the second before a bad delete`() async throws {
+        let history = backup + ".ndjson"
+        defer { try? FileManager.default.removeItem(atPath: history) }
         let result = try await Binary.run([
             "drill", "run", "restore", "--size", "8MiB", "--serve-option", "allow-volatile",
+            "--history", history,
         ])
         #expect(result.output.contains("PASSED"), "\(result)")
+        #expect(try String(contentsOfFile: history, encoding: .utf8).contains(#""op":"put""#))
     }
 
     @Test func `a new cluster gets tablets, lifetimes and rules, and runs no write twice`()

@@ -1,9 +1,10 @@
 import Foundation
 import TenonClient
+import TenonTestTraits
 import Testing
 
 /// Holds, approvals and signatures on real nodes (Rules H1 to H3).
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct SafeguardTests {
     @Test func `a running client begins to sign, and its writes have proofs after a crash`()
         async throws

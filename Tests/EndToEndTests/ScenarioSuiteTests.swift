@@ -1,7 +1,8 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
-@Suite("Scenario suite", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite("Scenario suite", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct ScenarioSuiteTests {
     private struct Report: Decodable {
         struct Verdict: Decodable {

@@ -1,7 +1,8 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
-@Suite("Sites with real nodes", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite("Sites with real nodes", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct SiteCommandTests {
     private let topology = URL(filePath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()

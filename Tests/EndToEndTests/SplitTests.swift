@@ -1,8 +1,9 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 @Suite(
-    "Tablets that are split", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere)
+    "Tablets that are split", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram)
 )
 struct SplitTests {
     /// `count` puts, each sent when the one before is answered.
@@ -30,7 +31,8 @@ struct SplitTests {
             #expect(lines.allSatisfy { $0.contains("\"ok\":true") })
             try await cluster.awaitDirectory()
             let list = try await cluster.tenon("tablet", "list", "--json").output
-            #expect(list.contains("\"from\":\"w0100\",\"to\":\"w0200\""), "\(list)")
+            let middle = list.split(separator: "}").first { $0.contains(#""from":"w0100""#) }
+            #expect(middle?.contains(#""to":"w0200""#) == true, "\(list)")
             let showsLoad = try await Eventually.holds {
                 _ = try await cluster.tenon("get", "w0000")
                 return try await cluster.tenon("tablet", "list", "--keyspace", "default", "--json")

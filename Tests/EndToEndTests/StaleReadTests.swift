@@ -1,9 +1,10 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
 @Suite(
     "Stale reads of real processes", .serialized, .clusterSlot, .hangLimit,
-    .enabled(if: Binary.isThere))
+    .needs(.releaseProgram))
 struct StaleReadTests {
     @Test(
         "Without a majority nothing is written or read as new, and stale reads are served, labelled"

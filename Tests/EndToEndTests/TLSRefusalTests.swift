@@ -2,12 +2,13 @@ import Foundation
 import TenonAuthority
 import TenonCore
 import TenonSecurity
+import TenonTestTraits
 import TenonText
 import TenonWire
 import Testing
 
 /// Connections that a real node must refuse, each with the message that the other end gets.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct TLSRefusalTests {
     /// Connects with `openssl s_client`, sends `bytes`, and returns its output when the node
     /// closes.

@@ -1,8 +1,9 @@
 import TenonClient
+import TenonTestTraits
 import Testing
 
 /// `tenon tablet merge`, and a client that still knows the tablets from before.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct TabletMergeTests {
     @Test func `a split behind a merge finds its key again`() async throws {
         try await TestCluster.with(nodes: 1, tablets: 1) { cluster in

@@ -1,9 +1,10 @@
 import Foundation
 import Glibc
+import TenonTestTraits
 import Testing
 
 /// Stored text can neither control an operator's terminal nor forge a line on it.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct TerminalTests {
     private static let hostile = "x\u{1B}[2K\r\u{7F}\u{9B}\u{202E}\nFORGED"
     /// The same for fields that refuse white space.

@@ -1,7 +1,8 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
-@Suite("Cities on one machine", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite("Cities on one machine", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct TopologyTests {
     private static func file(_ name: String) -> String {
         URL(filePath: #filePath)

@@ -1,9 +1,10 @@
 import Foundation
 import TenonClient
+import TenonTestTraits
 import Testing
 
 /// Scans and `Codable` values in the closures of transactions, on a real node.
-@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct TransactionScanTests {
     private struct Seat: Codable, Equatable {
         var row: Int

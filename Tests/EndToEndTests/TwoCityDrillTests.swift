@@ -1,7 +1,8 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
-@Suite("Drills of two cities", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite("Drills of two cities", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct TwoCityDrillTests {
     private struct Report: Decodable {
         var lostNodes: [String]

@@ -1,7 +1,8 @@
 import Foundation
+import TenonTestTraits
 import Testing
 
-@Suite("A witness", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+@Suite("A witness", .serialized, .clusterSlot, .hangLimit, .needs(.releaseProgram))
 struct WitnessTests {
     private static let topology = URL(filePath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()

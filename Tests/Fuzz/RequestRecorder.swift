@@ -33,16 +33,12 @@ final class RequestRecorder: ChannelInboundHandler, RequestConsumer {
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) { demand = .discard }
 
-    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        receive(unwrapInboundIn(data))
-    }
-
     func takeHead() -> HTTPRequestHead? { head.take() }
 
-    func receive(_ part: HTTPServerRequestPart) {
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         precondition(demand != .pause, "the reader has passed the end of a request")
         guard demand != .discard else { return }
-        switch part {
+        switch unwrapInboundIn(data) {
         case .head(let new): (head, body) = (new, [])
         case .body(let bytes): body += bytes.readableBytesView
         case .end:

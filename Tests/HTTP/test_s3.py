@@ -153,7 +153,7 @@ class S3(ClusterTest):
 
     def test_a_wrong_secret_a_foreign_certificate_and_a_missing_server_are_errors(self):
         self.assertIn("SignatureDoesNotMatch", self.failure(AWS_SECRET_ACCESS_KEY="wrong"))
-        self.assertIn("certificate verify failed", self.failure(AWS_CA_BUNDLE=""))
+        self.assertIn("certificate problem", self.failure(AWS_CA_BUNDLE=""))
         other_name = f"https://localhost:{self.proxy.server_port}"
-        self.assertIn("certificate verify failed", self.failure(AWS_ENDPOINT_URL=other_name))
+        self.assertIn("certificate subject name", self.failure(AWS_ENDPOINT_URL=other_name))
         self.assertIn("refused", self.failure(AWS_ENDPOINT_URL=f"http://127.0.0.1:{free_port()}").split(" at ")[1])

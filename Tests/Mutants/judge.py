@@ -18,7 +18,7 @@ WORK, PROGRAMS, SECONDS = Path(sys.argv[1]), Path(sys.argv[2]), int(sys.argv[3])
 TESTS = [str(PROGRAMS / "tenonPackageTests.xctest"), "--testing-library", "swift-testing"]
 MUTANTS = json.loads((WORK / "mutants.json").read_text())
 # These tests wait for real time, so a busy machine can fail them.
-WAITING = "TenonClientTests.", "TenonMemoryTests."
+WAITING = "TenonClientTests."
 # The seconds after which a process that uses no processor counts as hung.
 HANG_SECONDS = 600
 # The address space of a process. Simulated disks reserve far more than they use.

@@ -21,6 +21,7 @@ class Files(unittest.TestCase):
         text = built("*.cdx.json").read_text()
         self.assertIsNone(JsonStrictValidator(SchemaVersion.V1_5).validate_str(text))
         self.assertIn("pkg:swift/github.com/apple/swift-nio@", text)
+        self.assertIn("/libcurl4", text)
 
     def test_the_same_program_gives_the_same_files(self):
         with tempfile.TemporaryDirectory() as folder:

@@ -102,6 +102,14 @@ class Pods(unittest.TestCase):
     def test_the_file_is_valid(self):
         run("kubernetes-validate", "--strict", MANIFEST)
 
+    def test_the_image_has_libcurl(self) -> None:
+        # Nothing listens in the new namespace.
+        options = ["--env=AWS_ENDPOINT_URL=http://127.0.0.1:9000", "--env=AWS_ACCESS_KEY_ID=a",
+                   "--env=AWS_SECRET_ACCESS_KEY=b"]
+        command = self.command(self.hub, self.client, options, "backup", "list", "--from=s3://bank/t")
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        self.assertIn("Connection refused", done.stderr)
+
     def test_three_pods_form_a_cluster_that_survives_a_zone(self):
         self.tenon("cert", "ca")
         self.tenon("cert", "node", "--cluster", self.environment(0)["TENON_CLUSTER"])

@@ -1,12 +1,13 @@
 import TenonClient
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonBackup
 
 /// Every version that a backup offers has the content that the cluster had (Rule B1).
-@Suite struct BackupTests {
+@Suite(.needs(.optimisedEngine)) struct BackupTests {
     private let target = MemoryTarget()
 
     private func cluster(seed: UInt64 = 1) async throws -> ModelCluster {

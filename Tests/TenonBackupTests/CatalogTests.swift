@@ -1,10 +1,11 @@
 import TenonCore
+import TenonTestTraits
 import Testing
 
 @testable import TenonBackup
 
 /// Backups of many rounds: their index, their end, and the removal of old rounds.
-@Suite struct CatalogTests {
+@Suite(.needs(.optimisedEngine)) struct CatalogTests {
     private let target = MemoryTarget()
     private let cluster = ModelCluster(seed: 1)
 

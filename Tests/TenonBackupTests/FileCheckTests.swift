@@ -1,11 +1,12 @@
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonBackup
 
 /// The agent finds damaged files, reports them, and makes the backup restorable again (Rule B5).
-@Suite struct FileCheckTests {
+@Suite(.needs(.optimisedEngine)) struct FileCheckTests {
     private let target = MemoryTarget()
     private let cluster = ModelCluster(seed: 1)
     private var settings = BackupAgent.Settings()

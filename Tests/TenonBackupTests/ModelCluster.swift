@@ -203,7 +203,7 @@ actor ModelCluster: BackupSource {
         guard let machine = spaces[id]?.machine else { return }
         wait(.milliseconds(100))
         // The cluster is upgraded after a while, so its tables have both forms of range deletions.
-        var batch = CommandBatchBuilder(logicVersion: history.count < 400 ? .first : .newest)
+        var batch = CommandBatchBuilder(clusterVersion: history.count < 400 ? .first : .newest)
         batch.append(Bytes(Command(operation: operation).encoded()))
         let entry = Entry(
             index: machine.appliedIndex.next, term: Term(1), kind: .commands,

@@ -2,13 +2,14 @@ import Foundation
 import TenonCore
 import TenonKeys
 import TenonSecurity
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonBackup
 
 /// The recovery key, exports and pruning (Rules B3, B4).
-@Suite struct RecoveryKeyTests {
+@Suite(.needs(.optimisedEngine)) struct RecoveryKeyTests {
     private struct Violation: Error { let text: String }
 
     private static let golden =

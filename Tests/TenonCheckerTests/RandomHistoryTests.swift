@@ -1,10 +1,11 @@
 import TenonChecker
 import TenonCore
 import TenonHistory
+import TenonTestTraits
 import Testing
 
 /// Both checkers against executions that are right by construction, and against the definition.
-@Suite("Random histories")
+@Suite("Random histories", .needs(.optimisedEngine))
 struct RandomHistoryTests {
     @Test("Correct executions are accepted by both checkers", arguments: 0..<60)
     func correct(seed: UInt64) {

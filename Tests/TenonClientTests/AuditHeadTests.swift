@@ -1,11 +1,12 @@
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonClient
 
 /// The question for the newest audit record of each node.
-@Suite struct AuditHeadTests {
+@Suite(.waits) struct AuditHeadTests {
     @Test func `a node that gives no head is silent, but a denial is an error`() async throws {
         // A fake node has no audit log.
         let cluster = try await FakeCluster(nodes: 1)

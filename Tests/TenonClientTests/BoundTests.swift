@@ -1,4 +1,5 @@
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -6,7 +7,7 @@ import Testing
 @testable import TenonDispatch
 
 /// The largest things that the client library sends: nodes take each of them.
-@Suite struct ClientBoundTests {
+@Suite(.waits) struct ClientBoundTests {
     private static let session = Session(
         client: ClientID(high: .max, low: .max), sequence: SequenceNumber(.max),
         firstIssue: .newest, lowWaterMark: SequenceNumber(.max))

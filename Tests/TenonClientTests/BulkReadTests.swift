@@ -1,11 +1,12 @@
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonClient
 
 /// Long reads, from tablet 2 below the key "m" and from tablet 3.
-@Suite struct BulkReadTests {
+@Suite(.waits) struct BulkReadTests {
     private let version = Version(1_000_000 << 16)
 
     private func withKeys(
@@ -70,7 +71,7 @@ import Testing
             _ = try await pages.next()
             await pages.close()
             cluster.set { $0.scanRefusals = [:] }
-            cluster.become(1, keyspace: KeyspaceID(5), logic: .aging)
+            cluster.become(1, keyspace: KeyspaceID(5))
             _ = try await keyspace.client.describe()
             let error = await #expect(throws: TenonError.self) { try await keys(of: &pages) }
             #expect(error?.kind == .historyGone)

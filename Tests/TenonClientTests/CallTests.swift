@@ -1,13 +1,14 @@
 import NIOCore
 import NIOPosix
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonClient
 @testable import TenonDispatch
 
-@Suite struct CallTests {
+@Suite(.waits) struct CallTests {
     @Test func `A slot is found by its newest number only`() {
         var map = SlotMap(vacant: "")
         let first = map.insert { $0 = "a" }

@@ -3,10 +3,11 @@ import TenonAuthority
 import TenonClient
 import TenonCore
 import TenonSecurity
+import TenonTestTraits
 import TenonWire
 import Testing
 
-@Suite struct CertifiedNameTests {
+@Suite(.waits) struct CertifiedNameTests {
     @Test func `a client has the name in its certificate, unless it has a token`() async throws {
         let authority = Authority(NSTemporaryDirectory() + "tenon-certs-\(UUID())")
         defer { try? FileManager.default.removeItem(atPath: authority.path) }

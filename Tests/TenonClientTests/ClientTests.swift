@@ -1,5 +1,6 @@
 import NIOCore
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -10,13 +11,14 @@ extension TenonClient.Configuration {
     static var patient: Self {
         var patient = Self()
         patient.timeout = .seconds(600)
-        (patient.connectTimeout, patient.silenceBound) = (patient.timeout, patient.timeout)
+        patient.connectTimeout = patient.timeout
+        patient.silenceBound = patient.timeout
         return patient
     }
 }
 
 /// The whole client against real sockets.
-@Suite struct ClientTests {
+@Suite(.waits) struct ClientTests {
     /// Lets `call` time out, and returns its error. Doubles the timeout until `hasGotFar` says
     /// that the call had the time to reach the state under test.
     private func timeOut(
@@ -142,7 +144,10 @@ extension TenonClient.Configuration {
         try await withCluster { cluster, tenon in
             cluster.set { state in
                 state.faultOf = { number in
-                    number % 7 == 3 ? .dropAnswer : number % 11 == 5 ? .dropRequest : nil
+                    // On a slow machine, the retries of all workers travel together. Each such
+                    // group would meet a fault, so the faults must end.
+                    guard number < 300 else { return nil }
+                    return number % 7 == 3 ? .dropAnswer : number % 11 == 5 ? .dropRequest : nil
                 }
             }
             let keys = tenon.keyspace("default")

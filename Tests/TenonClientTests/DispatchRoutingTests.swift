@@ -127,7 +127,7 @@ import Testing
 
     @Test func `A node gets to deny a keyspace that the directory may hide`() throws {
         var directory = Stage.directory()
-        (directory.isClipped, directory.logic) = (true, ClusterLogic(.combining))
+        directory.isClipped = true
         var stage = try Stage()
         try stage.settle()
         let id = stage.submit(.ask(.get(key: "a", at: nil)), .key(keyspace: "other", "a"))

@@ -1,6 +1,7 @@
 import NIOCore
 import NIOPosix
 import TenonCore
+import TenonDispatch
 import TenonWire
 
 /// Nodes on real sockets that share one map in memory: the server's side of the protocol with
@@ -259,7 +260,10 @@ extension FakeCluster.State {
             key >= scan.from && (scan.to.map { key < $0 } ?? true)
         }.sorted()
         if scan.isReversed { keys.reverse() }
-        if let last = scan.page {
+        // The client makes the token of a border. This node's own tokens are plain keys.
+        if let token = scan.page.flatMap({ try? PageToken($0) }) {
+            keys = keys.filter(token.rest(of: .everything).contains)
+        } else if let last = scan.page {
             keys = keys.filter { scan.isReversed ? $0 < last : $0 > last }
         }
         let items = keys.prefix(scan.limit).compactMap { key in

@@ -2,12 +2,13 @@ import NIOCore
 import NIOPosix
 import TenonCore
 import TenonDispatch
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonClient
 
-@Suite("The way of calls between tasks and the event loop")
+@Suite("The way of calls between tasks and the event loop", .waits)
 struct HandOverTests {
     private let inbox = Inbox(callsMax: 1_000, bytesMax: 1 << 20)
 

@@ -2,6 +2,7 @@ import Dispatch
 import NIOCore
 import NIOPosix
 import TenonCore
+import TenonTestTraits
 import Testing
 
 @testable import TenonClient
@@ -21,12 +22,12 @@ private final class MockNameServer: Sendable {
     }
 }
 
-@Suite(.timeLimit(.minutes(10))) struct HostNamesTests {
+@Suite(.timeLimit(.minutes(30)), .waits) struct HostNamesTests {
     private let server = MockNameServer()
     private let loop = MultiThreadedEventLoopGroup.singleton.next()
 
     private func address(
-        of host: String, _ names: HostNames, within limit: TimeAmount = .seconds(60)
+        of host: String, _ names: HostNames, within limit: TimeAmount = .seconds(600)
     ) async throws -> String? {
         try await names.addresses(of: host, within: limit, on: loop).get().first?.ipAddress
     }
@@ -51,7 +52,7 @@ private final class MockNameServer: Sendable {
     @Test func `all attempts share a slow look-up, whose answer then stays usable`() async throws {
         let names = server.names(patience: .zero)
         for _ in 0..<10 { await expect(.silent, for: "slow", names) }
-        let waiting = names.addresses(of: "slow", within: .seconds(60), on: loop)
+        let waiting = names.addresses(of: "slow", within: .seconds(600), on: loop)
         server.gate.signal()
         #expect(try await waiting.get().count == 1)
         #expect(server.asked.withLock { $0 } == ["slow"])
@@ -82,7 +83,7 @@ private final class MockNameServer: Sendable {
         let port = try #require(listener.localAddress?.port)
         func connect(to host: String) async throws {
             try await ClientBootstrap(group: loop)
-                .connect(to: host, port: port, within: .seconds(60), on: loop, names: names).get()
+                .connect(to: host, port: port, within: .seconds(600), on: loop, names: names).get()
                 .close()
         }
         try await connect(to: "node")

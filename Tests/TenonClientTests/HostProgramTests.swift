@@ -3,11 +3,12 @@ import NIOCore
 import NIOPosix
 import TenonCore
 import TenonDispatch
+import TenonTestTraits
 import Testing
 
 @testable import TenonClient
 
-@Suite("A client with the threads and the logger of its program")
+@Suite("A client with the threads and the logger of its program", .waits)
 struct HostProgramTests {
     private final class Levels: Sendable {
         let all = Locked<[Logger.Level]>([])
@@ -34,7 +35,7 @@ struct HostProgramTests {
             .bind(host: "127.0.0.1", port: 0).get()
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `the client uses the group and the logger, and gives the group to no other`() async throws
     {
         let (node, levels) = (try await Self.silentNode(), Levels())

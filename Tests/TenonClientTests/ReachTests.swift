@@ -1,11 +1,12 @@
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonDispatch
 
 /// The paths of a client to the nodes. All times are virtual milliseconds.
-@Suite struct ReachTests {
+@Suite(.needs(.optimisedEngine)) struct ReachTests {
     private static let seeds: Range<UInt64> = 0..<6
 
     private func balanced(seed: UInt64 = 1) -> ModelNetwork {

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -6,7 +7,7 @@ import Testing
 @testable import TenonDispatch
 
 /// Transactions with a caller's session that a split has made invalid.
-@Suite struct RepeatedTransactionTests {
+@Suite(.waits) struct RepeatedTransactionTests {
     private func run(_ steps: [TransactionStep], session number: UInt64, on cluster: FakeCluster)
         async throws -> TransactionResult
     {
@@ -23,12 +24,12 @@ import Testing
         let cluster = try await FakeCluster(nodes: 1)
         let keys = (10...10 + Limits.transactionTabletsMax).map { Bytes("k\($0)") }
         let wide = keys.map { TransactionStep.put($0, "1") }
-        let ranged: [TransactionStep] = [.deleteRange(prefix: "a"), .put("z", "1")]
+        let ranged: [TransactionStep] = [.deleteRange(prefix: "a")] + wide
         let first = try await run(ranged, session: 1, on: cluster)
         _ = try await run(wide, session: 2, on: cluster)
         cluster.set {
             $0.editDirectory = { directory in
-                directory.logic = ClusterLogic(.aging)
+                directory.logic = ClusterLogic(.oldestLive)
                 guard let whole = directory.tablets.popLast() else { return }
                 directory.tablets += ([""] + keys).enumerated().map { place, lower in
                     var part = whole
@@ -47,7 +48,7 @@ import Testing
             try await run(ranged, session: 3, on: cluster)
         }
         #expect(new?.kind == .invalid && new?.outcome == .notApplied)
-        #expect(new?.message.contains("tenon upgrade finish") == true)
+        #expect(new?.message.contains("can use only") == true)
         try await cluster.stop()
     }
 

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -6,7 +7,7 @@ import Testing
 
 /// A client follows the newest epoch of its endpoints (Rule C14). Nodes 1 and 2 still serve the
 /// ended epoch. All times are virtual milliseconds.
-@Suite struct RollCallTests {
+@Suite(.needs(.optimisedEngine)) struct RollCallTests {
     private static let seeds: Range<UInt64> = 0..<6
 
     private static func split(seed: UInt64, survivorDelay: Int = 100) -> ModelNetwork {

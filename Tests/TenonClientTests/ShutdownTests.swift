@@ -30,7 +30,7 @@ import Testing
             let endpoints = try nodes.endpoints.map { try Endpoint($0) }
             /// Uses a client, and returns only its event loop.
             func useClient() async throws -> any EventLoop {
-                let tenon = try TenonClient(endpoints: endpoints)
+                let tenon = try TenonClient(endpoints: endpoints, configuration: .patient)
                 try await tenon.keyspace("default").put("a", "1")
                 return tenon.loop.eventLoop
             }
@@ -44,7 +44,7 @@ import Testing
             let before = countSockets()
             let thread = try await useClient()
             for _ in 0..<20 { #expect(try await useClient() === thread) }
-            #expect(try await Polling.holds(within: .seconds(60)) { countSockets() == before })
+            #expect(try await Polling.holds(within: .seconds(600)) { countSockets() == before })
         }
     }
 

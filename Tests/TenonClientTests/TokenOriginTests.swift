@@ -1,4 +1,5 @@
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -6,16 +7,16 @@ import Testing
 @testable import TenonDispatch
 
 /// Watch positions and page tokens that meet another history.
-@Suite struct TokenOriginTests {
+@Suite(.waits) struct TokenOriginTests {
     private typealias Tokens = (position: Bytes, pages: [Bytes])
 
     /// Runs `body` on the keyspace `default`, which has two tablets and the number `keyspace`.
     private func withKeys<Result>(
-        cluster id: UInt64 = 1, keyspace: KeyspaceID = .default, logic: LogicVersion = .aging,
+        cluster id: UInt64 = 1, keyspace: KeyspaceID = .default,
         _ body: (Keyspace, FakeCluster) async throws -> Result
     ) async throws -> Result {
         let cluster = try await FakeCluster(nodes: 1, border: "m")
-        cluster.become(id, keyspace: keyspace, logic: logic)
+        cluster.become(id, keyspace: keyspace)
         let result = try await withTenonClient(
             endpoints: cluster.endpoints, configuration: .patient
         ) {
@@ -70,17 +71,16 @@ import Testing
         let tokens = try await withKeys(keyspace: new) { keys, _ in try await self.tokens(of: keys)
         }
         let kinds = try await withKeys { keys, cluster in
-            cluster.become(1, keyspace: new, logic: .aging)
+            cluster.become(1, keyspace: new)
             return try await errors(using: tokens, in: keys)
         }
         #expect(kinds == [])
     }
 
-    @Test func `tokens keep their format until an upgrade is finished, and work after it`()
-        async throws
-    {
-        let old = try await withKeys(logic: .first) { keys, _ in try await tokens(of: keys) }
-        #expect(old.position.array.first == 1 && old.pages.last?.array == [1, 1, 0x6D])
+    @Test func `stored tokens without an origin still work`() async throws {
+        let position = WatchPosition(
+            [.init(from: "", version: Version(1))], epoch: .first, origin: nil)
+        let old: Tokens = (position.bytes, [Bytes([1, 1, 0x6D] as [UInt8])])
         try await withKeys { keys, _ async throws in
             #expect(try await errors(using: old, in: keys) == [])
             let watch = try await keys.watch(prefix: "", after: WatchPosition(bytes: old.position))
@@ -88,13 +88,10 @@ import Testing
         }
     }
 
-    @Test(arguments: [LogicVersion.first, .aging])
-    func `an open watch never continues in a new keyspace of its name`(logic: LogicVersion)
-        async throws
-    {
-        try await withKeys(logic: logic) { keys, cluster in
+    @Test func `an open watch never continues in a new keyspace of its name`() async throws {
+        try await withKeys { keys, cluster in
             var events = try await keys.watch(prefix: "").makeAsyncIterator()
-            cluster.become(1, keyspace: KeyspaceID(5), logic: logic)
+            cluster.become(1, keyspace: KeyspaceID(5))
             cluster.set { $0.faultOf = { _ in .refuse(Refusal(.invalid, "the watch went on")) } }
             _ = try await keys.client.describe()
             let error = await #expect(throws: TenonError.self) { try await events.next() }
@@ -120,6 +117,7 @@ import Testing
     @Test(
         arguments: [
             (Goodbye(reason: "this node stops"), TenonError.Kind.unavailable),
+            // Nodes of all releases write these words.
             (Goodbye(reason: "this is cluster 1, not \(ClusterID(high: 9, low: 9))"), .historyGone),
             (Goodbye(reason: "another authority", isDenial: true), .denied),
         ], [1, 2])
@@ -144,11 +142,11 @@ import Testing
 }
 
 extension FakeCluster {
-    func become(_ id: UInt64, keyspace: KeyspaceID, logic: LogicVersion) {
+    func become(_ id: UInt64, keyspace: KeyspaceID) {
         set {
             $0.editDirectory = { directory in
                 directory.cluster = ClusterID(high: id, low: id)
-                directory.logic = ClusterLogic(logic)
+                directory.logic = ClusterLogic(.oldestLive)
                 directory.keyspaces = [.init(id: keyspace, name: "default")]
                 for place in directory.tablets.indices {
                     directory.tablets[place].keyspace = keyspace

@@ -5,6 +5,7 @@
     import Logging
     import ServiceLifecycle
     import TenonCore
+    import TenonTestTraits
     import TenonWire
     import Testing
     import Tracing
@@ -23,7 +24,7 @@
         ).run()
     }
 
-    @Suite struct TraitTests {
+    @Suite(.waits) struct TraitTests {
         private func reader(_ variables: [String: String]) -> ConfigReader {
             ConfigReader(provider: EnvironmentVariablesProvider(environmentVariables: variables))
                 .scoped(to: "tenon")

@@ -45,21 +45,4 @@ import Testing
         }
         #expect(error?.kind == .tooLarge)
     }
-
-    @Test func `A cluster below logic version 4 gets no scan, and the error names the remedy`()
-        async throws
-    {
-        let cluster = try await FakeCluster(nodes: 1)
-        cluster.set { $0.editDirectory = { $0.logic = ClusterLogic(.backups) } }
-        let error = await #expect(throws: TenonError.self) {
-            try await withTenonClient(endpoints: cluster.endpoints, configuration: .patient) {
-                try await $0.keyspace("default").transaction(timeout: .seconds(600)) {
-                    try await $0.scan()
-                }
-            }
-        }
-        #expect(error?.kind == .invalid && error?.message.hasSuffix("upgrade finish`") == true)
-        #expect(cluster.state.withLock { $0.requests } == 0)
-        try await cluster.stop()
-    }
 }

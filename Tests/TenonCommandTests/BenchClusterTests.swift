@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import TenonTestTraits
 import Testing
 
 @testable import TenonDataCommands
@@ -7,7 +8,7 @@ import Testing
 @testable import TenonTerminal
 @testable import tenon
 
-@Suite struct BenchClusterTests {
+@Suite(.waits) struct BenchClusterTests {
     private let parent = NSTemporaryDirectory() + "tenon-bench-\(UUID().uuidString)"
 
     private func bench() throws -> Bench {

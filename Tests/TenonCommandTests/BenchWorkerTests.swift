@@ -1,13 +1,14 @@
 import ArgumentParser
 import TenonClient
 import TenonCore
+import TenonTestTraits
 import TenonText
 import Testing
 
 @testable import TenonDataCommands
 @testable import tenon
 
-@Suite struct BenchWorkerTests {
+@Suite(.waits) struct BenchWorkerTests {
     @Test func `a benchmark's client pauses after a call that is refused at once`() async throws {
         let client = try TenonClient(endpoints: [Endpoint("127.0.0.1:1")])
         await client.shutdown()
@@ -51,7 +52,7 @@ import Testing
             plan: plan(.put), seconds: 2, results: results, comparison: .init(), nodes: [],
             clientCPUSeconds: 0)
         #expect(report.errors == 0)
-        #expect(report.json.text.contains(#""unsent":10"#))
+        #expect(try JSONText.encode(report, pretty: false).contains(#""unsent":10"#))
         #expect(report.text.contains("not sent: 10 due requests"))
     }
 

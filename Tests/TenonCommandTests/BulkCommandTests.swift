@@ -1,5 +1,6 @@
 import TenonClient
 import TenonCore
+import TenonOperations
 import TenonWire
 import Testing
 

@@ -3,6 +3,7 @@ import Foundation
 import TenonClient
 import TenonCore
 import TenonLocalCluster
+import TenonTestTraits
 import TenonText
 import TenonWire
 import Testing
@@ -12,7 +13,7 @@ import Testing
 @testable import TenonTerminal
 @testable import tenon
 
-@Suite("Parts of the command")
+@Suite("Parts of the command", .waits)
 struct CommandPartTests {
     @Test("Exit codes tell a negative answer, not applied and unknown apart")
     func exitCodes() {
@@ -36,10 +37,15 @@ struct CommandPartTests {
         let lost = TenonError(.unavailable, .unknown, "")
         #expect(lost.advice(isOrder: false)?.contains("read the key") == true)
         #expect(lost.advice(isOrder: true)?.contains("tenon node list") == true)
+        let gone = TenonError(.historyGone, .notApplied, "")
+        #expect(gone.advice(isOrder: false)?.contains("--retention") == true)
+        #expect(gone.because(.historyReplaced).advice(isOrder: false) == nil)
     }
 
     @Test func `a message that cannot be written does not end the command`() throws {
-        Console.write("no space", to: try #require(FileHandle(forWritingAtPath: "/dev/full")))
+        let full = try #require(FileHandle(forWritingAtPath: "/dev/full"))
+        Console.write("no space", to: full.fileDescriptor)
+        try full.close()
     }
 
     @Test func `printed text that does not fit on the disk is an error`() throws {
@@ -63,6 +69,16 @@ struct CommandPartTests {
         #expect(!FileManager.default.fileExists(atPath: path))
     }
 
+    @Test func `a drill without a history refuses the option`() throws {
+        for drill in ["burst", "everything"] {
+            _ = try DrillRun.parse([drill])
+            #expect(throws: (any Error).self) { try DrillRun.parse([drill, "--history", "file"]) }
+        }
+        for drill in ["hot-range", "repair", "restore"] {
+            #expect(try DrillRun.parse([drill, "--history", "file"]).history == "file")
+        }
+    }
+
     @Test func `a difference counts only if the tablet has not changed meanwhile`() {
         let before = TabletDescriptor(
             id: TabletID(2), keyspace: .default, generation: .first, lower: "", upper: nil)
@@ -82,16 +98,17 @@ struct CommandPartTests {
         #expect(isOutdated([split]) && isOutdated([moved]) && isOutdated([]))
     }
 
-    @Test func `the JSON of a tablet has its exact keys`() {
-        func json(_ lower: Bytes, _ upper: Bytes?) -> JSON {
+    @Test func `the JSON of a tablet has its exact keys`() throws {
+        func json(_ lower: Bytes, _ upper: Bytes?) throws -> JSON {
             let tablet = TabletDescriptor(
                 id: TabletID(2), keyspace: .default, generation: .first, lower: lower,
                 upper: upper)
-            return TabletRow(tablet, in: Directory(nodes: [], keyspaces: [], tablets: [])).json
+            let row = TabletRow(tablet, in: Directory(nodes: [], keyspaces: [], tablets: []))
+            return try JSONParser.parse(Array(JSONText.encode(row, pretty: false).utf8)[...])
         }
-        let first = json("", Bytes([0xFF]))
+        let first = try json("", Bytes([0xFF]))
         #expect(first["from"] == "" && first["to64"] == "/w==" && first["to"] == nil)
-        let last = json(Bytes([0xFF]), nil)
+        let last = try json(Bytes([0xFF]), nil)
         #expect(last["from64"] == "/w==" && last["to"] == .null)
     }
 
@@ -106,7 +123,7 @@ struct CommandPartTests {
                 ])
         }
         #expect(
-            Verify.faults(of: tablets) == [
+            tablets.faults == [
                 "n2: unreachable (tablet 2 and 2 more)", "n3: DIFFERS (tablet 3)",
             ])
     }
@@ -118,7 +135,7 @@ struct CommandPartTests {
         let tablet = TabletVerification(
             tablet: TabletID(2), version: Version(7), scanned: nil, items: 0, isSplit: false,
             replicas: replicas)
-        #expect(Verify.faults(of: [tablet]) == ["n1: DIFFERS (tablet 2)"])
+        #expect([tablet].faults == ["n1: DIFFERS (tablet 2)"])
     }
 
     @Test func `a node is absent while the cluster has lost it, after a grace`() {

@@ -58,7 +58,6 @@ struct CommandReference {
             | `--insecure` | Connect without TLS, to nodes on this machine that run with `tenon serve --insecure`. |
 
             """ + Self.sections(of: tool.command, after: []).joined()
-        let serve = tool.command.subcommands?.first { $0.commandName == "serve" }
         settings =
             """
             # Settings
@@ -70,13 +69,12 @@ struct CommandReference {
             | Setting | Variable | Kind | Meaning |
             |---|---|---|---|
 
-            """ + ServeSettings.kinds.map { Self.row(of: $0.name, $0.kind, in: serve) }.joined()
+            """ + ServeSetting.all.map { Self.row(of: $0) }.joined()
     }
 
-    private static func row(of name: String, _ kind: SettingKind, in serve: Command?) -> String {
-        let argument = serve?.arguments?.first { $0.names?.first?.name == name }
-        let variable = "TENON_" + name.uppercased().replacing("-", with: "_")
-        return "| `\(name)` | `\(variable)` | \(kind) | \(escaped(argument?.abstract ?? "")) |\n"
+    private static func row(of setting: ServeSetting) -> String {
+        "| `\(setting.name)` | `\(setting.variable)` | \(setting.kind) | "
+            + "\(escaped(setting.help)) |\n"
     }
 
     private static func sections(of command: Command, after path: [String]) -> [String] {

@@ -27,22 +27,22 @@ final class DeploymentTests {
         #"{"hosts": [\#(hosts.joined(separator: ","))], \#(rest)}"#
     }
 
-    private func read(_ text: String) async throws -> Deployment {
-        try await Deployment.read(Array(text.utf8), from: "file").deployment
+    private func read(_ text: String) throws -> Deployment {
+        try Deployment.read(Array(text.utf8), from: "file").deployment
     }
 
     @discardableResult
     private func render(_ text: String = file(), isDryRun: Bool = false, at time: WallTime = .now)
-        async throws -> [String]
+        throws -> [String]
     {
         try Rendering(
-            await read(text), source: Array(text.utf8), in: folder, isDryRun: isDryRun, at: time
+            read(text), source: Array(text.utf8), in: folder, isDryRun: isDryRun, at: time
         ).changes
     }
 
     /// Renders three hosts, as if their cluster had answered.
-    private func found() async throws {
-        try await render()
+    private func found() throws {
+        try render()
         try folder.bind(toCluster: "one")
     }
 
@@ -54,9 +54,9 @@ final class DeploymentTests {
         return files
     }
 
-    private func refusal(of text: String) async -> String {
+    private func refusal(of text: String) -> String {
         do {
-            try await render(text)
+            try render(text)
             return "accepted"
         } catch {
             return "\(error)"
@@ -144,23 +144,23 @@ final class DeploymentTests {
             "suzhou/dc1", "fuzhou/dc1",
             #", "roundTrips": [{"between": ["fuzhou", "suzhou"], "milliseconds": 12}]"#),
     ])
-    func `places of a series, and confirmed cities, may be alike`(text: String) async throws {
-        #expect(try await read(text).hosts.count == 2)
+    func `places of a series, and confirmed cities, may be alike`(text: String) throws {
+        #expect(try read(text).hosts.count == 2)
     }
 
-    @Test func `the check of a topology names similar cities`() async throws {
+    @Test func `the check of a topology names similar cities`() throws {
         let trip = #", "roundTrips": [{"between": ["fuzhou", "suzhou"], "milliseconds": 12}]"#
-        let check = try await read(Self.places("suzhou/s", "fuzhou/f", trip)).survival()
+        let check = try read(Self.places("suzhou/s", "fuzhou/f", trip)).survival()
         #expect(check.text.contains("fuzhou and suzhou count as two cities"))
     }
 
     @Test(arguments: [("majority", "can lose the newest writes with city a"), ("city", "0 after")])
-    func `the layout and the RPO are stated`(rule: String, point: String) async throws {
+    func `the layout and the RPO are stated`(rule: String, point: String) throws {
         let hosts = (1...5).map {
             Self.host($0).replacing(#""a""#, with: $0 > 3 ? #""b""# : #""a""#)
         }
         let keyspace = #"{"name": "k", "replicas": 5, "ack": "\#(rule)"}"#
-        let deployment = try await read(
+        let deployment = try read(
             Self.file(hosts, #""backup": false, "keyspaces": [\#(keyspace)]"#))
         #expect(deployment.layout.description.contains(/b +d4 +h4/))
         #expect(try deployment.survival().recoveryPoints[0].hasPrefix("RPO of k: " + point))
@@ -179,14 +179,14 @@ final class DeploymentTests {
     }
 
     @Test(arguments: mistakes + conflicts)
-    func `a mistake names its place, and nothing is written`(text: String, words: String) async {
-        #expect(await refusal(of: text).contains(words))
+    func `a mistake names its place, and nothing is written`(text: String, words: String) {
+        #expect(refusal(of: text).contains(words))
         #expect(!FileManager.default.fileExists(atPath: folder.path))
     }
 
-    @Test func `the file's keyspaces are judged on its hosts`() async throws {
+    @Test func `the file's keyspaces are judged on its hosts`() throws {
         let text = Self.keyspace(#""survive": "dc", "replicas": 3"#)
-        let survival = try await read(text).survival()
+        let survival = try read(text).survival()
         #expect(survival.risks.isEmpty)
         #expect(survival.text.contains(/k +dc +1 +3 +by itself +by itself +not: a/))
     }
@@ -194,13 +194,13 @@ final class DeploymentTests {
     // MARK: The folder
 
     @Test func `a second run and a dry run change nothing, and only the owner can read`()
-        async throws
+        throws
     {
-        #expect(try await !render(isDryRun: true).isEmpty)
+        #expect(try !render(isDryRun: true).isEmpty)
         #expect(!FileManager.default.fileExists(atPath: folder.path))
-        try await render()
+        try render()
         let before = try contents()
-        #expect(try await render() == [])
+        #expect(try render() == [])
         #expect(try contents() == before)
         for name in try FileManager.default.subpathsOfDirectory(atPath: folder.path) + ["."] {
             let attributes = try FileManager.default.attributesOfItem(
@@ -211,34 +211,34 @@ final class DeploymentTests {
         #expect(Set(keys).count == 3)
     }
 
-    @Test func `a new host changes no file of a node, and is no founder`() async throws {
-        try await found()
+    @Test func `a new host changes no file of a node, and is no founder`() throws {
+        try found()
         let more = [Self.host(0, #", "nodes": 2"#)] + (1...3).map { Self.host($0) }
-        let changes = try await render(Self.file(more))
+        let changes = try render(Self.file(more))
         #expect(changes.filter { $0.hasPrefix("hosts/") && !$0.hasPrefix("hosts/h0/") } == [])
         let settings = try #require(folder.file("hosts/h0/nodes/h0-2/node.json").read().text)
         #expect(settings.contains("10.0.0.0:7502") && !settings.contains(#""cluster""#))
         #expect(!changes.contains { $0.hasSuffix("/certs") })
     }
 
-    @Test func `a new host can be corrected until its invitation`() async throws {
-        try await found()
+    @Test func `a new host can be corrected until its invitation`() throws {
+        try found()
         let old = (1...3).map { Self.host($0) }
-        try await render(Self.file(old + [Self.host(4, #", "nodes": 0"#)]))
+        try render(Self.file(old + [Self.host(4, #", "nodes": 0"#)]))
         #expect(try DeploymentHistory(in: folder).host(ofNode: "h4") == "h4")
-        try await render(Self.file(old + [Self.host(4, #", "data": "/srv/typo""#)]))
+        try render(Self.file(old + [Self.host(4, #", "data": "/srv/typo""#)]))
         let right = Self.file(old + [Self.host(4, #", "data": "/srv/right""#)])
-        try await render(right)
-        let files = try await folder.certificates(of: read(right).nodes[3])
+        try render(right)
+        let files = try folder.certificates(of: read(right).nodes[3])
         try folder.authority.issueFolder(for: .node(NodeID(4)), in: files.path)
-        #expect(await refusal(of: Self.file(old + [Self.host(4)])).contains("from /srv/right"))
+        #expect(refusal(of: Self.file(old + [Self.host(4)])).contains("from /srv/right"))
     }
 
-    @Test func `until the cluster answers, the founders follow the file`() async throws {
-        try await render()
+    @Test func `until the cluster answers, the founders follow the file`() throws {
+        try render()
         let text = Self.file((0...2).map { Self.host($0) })
-        try await render(text)
-        let holders = try await read(text).nodes.map {
+        try render(text)
+        let holders = try read(text).nodes.map {
             try folder.certificates(of: $0).load().holder
         }
         #expect(holders == (1...3).map { Holder.node(NodeID($0)) })
@@ -252,31 +252,30 @@ final class DeploymentTests {
         (file([host(1)], #""backup": false, "encryption": false"#), "cannot be turned off"),
         (file([host(1)], #""backup": false, "encryption": {"masterKey": "file:/k"}"#), "rewrap"),
     ])
-    func `a change that would strand a member is refused`(text: String, words: String) async throws
-    {
-        try await found()
+    func `a change that would strand a member is refused`(text: String, words: String) throws {
+        try found()
         let before = try contents()
-        #expect(await refusal(of: text).contains(words))
+        #expect(refusal(of: text).contains(words))
         #expect(try contents() == before)
     }
 
     @Test(arguments: ["ca/ca.key", "hosts/h2/nodes/h2/master.key"])
-    func `a lost secret is never replaced`(name: String) async throws {
-        try await found()
+    func `a lost secret is never replaced`(name: String) throws {
+        try found()
         try folder.file(name).remove()
-        #expect(await refusal(of: Self.file()).contains(name + " is missing"))
+        #expect(refusal(of: Self.file()).contains(name + " is missing"))
         #expect(!folder.file(name).exists)
     }
 
-    @Test func `clients are renewed in their last 90 days`() async throws {
-        try await found()
-        #expect(try await render(at: WallTime.now.later(by: .days(270))) == [])
-        let changes = try await render(at: WallTime.now.later(by: .days(280)))
+    @Test func `clients are renewed in their last 90 days`() throws {
+        try found()
+        #expect(try render(at: WallTime.now.later(by: .days(270))) == [])
+        let changes = try render(at: WallTime.now.later(by: .days(280)))
         #expect(changes.filter { $0.hasPrefix("ca") } == ["ca/admin", "ca/prometheus"])
     }
 
-    @Test func `the folder refuses another cluster`() async throws {
-        try await found()
+    @Test func `the folder refuses another cluster`() throws {
+        try found()
         try folder.bind(toCluster: "one")
         #expect(throws: SecurityError.self) { try self.folder.bind(toCluster: "two") }
     }
@@ -286,54 +285,54 @@ final class DeploymentTests {
     private func plan(
         _ text: String, silent: Set<NodeID> = [], keyspace: Directory.Keyspace? = nil,
         _ decide: (inout Convergence.Consent) -> Void = { _ in }
-    ) async throws -> Convergence {
+    ) throws -> Convergence {
         var directory = Directory(
-            nodes: try await read(Self.file()).members, keyspaces: keyspace.map { [$0] } ?? [],
+            nodes: try read(Self.file()).members, keyspaces: keyspace.map { [$0] } ?? [],
             tablets: [])
         directory.logic = ClusterLogic(.newest)
         var consent = Convergence.Consent()
         decide(&consent)
         return try Convergence(
-            await read(text), in: folder,
+            read(text), in: folder,
             Convergence.Cluster(directory, .founding, silent: silent, at: .now), consent)
     }
 
-    @Test func `only a silent member that the operator names is replaced`() async throws {
-        try await found()
-        #expect(try await plan(Self.file(), silent: [NodeID(2)]).joining == [])
-        #expect(try await plan(Self.file()) { $0.replacements = ["h2"] }.joining == [])
-        let both = try await plan(Self.file(), silent: [NodeID(2), NodeID(3)]) {
+    @Test func `only a silent member that the operator names is replaced`() throws {
+        try found()
+        #expect(try plan(Self.file(), silent: [NodeID(2)]).joining == [])
+        #expect(try plan(Self.file()) { $0.replacements = ["h2"] }.joining == [])
+        let both = try plan(Self.file(), silent: [NodeID(2), NodeID(3)]) {
             $0.replacements = ["h2"]
         }
         #expect(both.commands.map { [$0[2], $0[5]] } == [["h2", "--replace"]])
     }
 
-    @Test func `a member leaves before a new node takes its address`() async throws {
-        try await found()
+    @Test func `a member leaves before a new node takes its address`() throws {
+        try found()
         let text = Self.file().replacing("h1", with: "h9")
-        try await render(text)
-        await #expect(throws: SecurityError.self) { try await self.plan(text) }
-        let plan = try await plan(text) { $0.removals = ["h1"] }
+        try render(text)
+        #expect(throws: SecurityError.self) { try self.plan(text) }
+        let plan = try plan(text) { $0.removals = ["h1"] }
         #expect(
             plan.commands.map { $0[1...2].joined(separator: " ") } == ["remove h1", "invite h9"])
     }
 
-    @Test func `a lifted rule stays lifted`() async throws {
-        try await found()
+    @Test func `a lifted rule stays lifted`() throws {
+        try found()
         var keyspace = Directory.Keyspace(id: .default, name: "k")
         let text = Self.keyspace(#""ack": "dc""#)
         let alter = ["keyspace", "alter", "k", "--ack=dc"]
         #expect(
-            try await plan(text, keyspace: keyspace).commands.contains(alter))
+            try plan(text, keyspace: keyspace).commands.contains(alter))
         keyspace.lift = .first
         #expect(
-            try await !plan(text, keyspace: keyspace).commands.contains(alter))
-        #expect(try await plan(text, keyspace: keyspace).lifted == ["k"])
+            try !plan(text, keyspace: keyspace).commands.contains(alter))
+        #expect(try plan(text, keyspace: keyspace).lifted == ["k"])
     }
 
-    @Test func `before a restore, the cluster is only encrypted`() async throws {
-        try await found()
-        let plan = try await plan(Self.keyspace(#""ack": "dc""#)) { $0.isForRestore = true }
+    @Test func `before a restore, the cluster is only encrypted`() throws {
+        try found()
+        let plan = try plan(Self.keyspace(#""ack": "dc""#)) { $0.isForRestore = true }
         #expect(plan.commands == [["key", "enable"]])
     }
 }

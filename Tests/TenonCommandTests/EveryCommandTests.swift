@@ -1,13 +1,14 @@
 import ArgumentParser
 import Foundation
 import TenonServer
+import TenonTestTraits
 import TenonText
 import Testing
 
 @testable import tenon
 
 /// Rules for all options of all commands, including those that do not exist yet.
-@Suite struct EveryCommandTests {
+@Suite(.waits) struct EveryCommandTests {
     private struct Argument: Decodable {
         struct Name: Decodable { var kind, name: String }
 
@@ -73,20 +74,20 @@ import Testing
 
     /// Returns whether a reader needs the unit; nil if it reads no times. A reader of times is one
     /// that tells `41s` from `41q`.
-    private func needsUnit(_ refusal: (String) async -> String) async -> Bool? {
+    private func needsUnit(_ refusal: (String) -> String) -> Bool? {
         var answers: [String] = []
         for value in ["41s", "41q", "41"] {
-            answers.append(await refusal(value).replacing(/41[sq]?/, with: ""))
+            answers.append(refusal(value).replacing(/41[sq]?/, with: ""))
         }
         return answers[0] == answers[1] ? nil : answers[2] == answers[1]
     }
 
-    @Test func `no argument takes a time without its unit`() async throws {
+    @Test func `no argument takes a time without its unit`() throws {
         var times: Set<String> = []
         for command in try Command.all() {
             for (place, argument) in command.arguments.enumerated() where argument.kind != "flag" {
                 let name = "\(command.path) \(argument.spellings.first ?? "<>")"
-                guard let needsUnit = await needsUnit({ command.refusal(of: $0, at: place) })
+                guard let needsUnit = needsUnit({ command.refusal(of: $0, at: place) })
                 else { continue }
                 #expect(needsUnit, "\(name) takes a bare number")
                 times.insert(name)
@@ -97,15 +98,15 @@ import Testing
         #expect(times.isSuperset(of: known), "\(times.sorted())")
     }
 
-    @Test func `no setting of a node takes a time without its unit`() async {
+    @Test func `no setting of a node takes a time without its unit`() {
         let node = [
             "name": "n1", "data": "/nowhere", "listen": "127.0.0.1:1", "cluster": "n1=127.0.0.1:1",
         ]
         var times: [String] = []
-        for (name, _) in ServeSettings.kinds {
-            let needsUnit = await needsUnit { value in
+        for name in ServeSetting.all.map(\.name) {
+            let needsUnit = needsUnit { value in
                 do {
-                    _ = try await ServeSettings.load(
+                    _ = try ServeSettings.load(
                         flags: node.merging([name: value]) { $1 }, file: nil)
                     return ""
                 } catch {
@@ -116,6 +117,15 @@ import Testing
             if needsUnit != nil { times.append(name) }
         }
         #expect(times.contains("retention"))
+    }
+
+    /// ArgumentParser would derive each missing name by reflection, at every start of the program.
+    @Test func `each command states its name`() {
+        var waiting: [any ParsableCommand.Type] = [Tenon.self]
+        while let command = waiting.popLast() {
+            #expect(command.configuration.commandName != nil, "\(command)")
+            waiting += command.configuration.subcommands
+        }
     }
 
     @Test func `each option is a list, or refuses a second value`() throws {

@@ -26,19 +26,19 @@ final class KubernetesTests {
 
     private static func file(nodes: Int) -> String { file(zones + #", "nodes": \#(nodes)"#) }
 
-    private func read(_ text: String) async throws -> Deployment {
-        try await Deployment.read(Array(text.utf8), from: "file").deployment
+    private func read(_ text: String) throws -> Deployment {
+        try Deployment.read(Array(text.utf8), from: "file").deployment
     }
 
     @discardableResult
-    private func render(_ text: String = file(), isDryRun: Bool = false) async throws -> [String] {
-        try Rendering(await read(text), source: Array(text.utf8), in: folder, isDryRun: isDryRun)
+    private func render(_ text: String = file(), isDryRun: Bool = false) throws -> [String] {
+        try Rendering(read(text), source: Array(text.utf8), in: folder, isDryRun: isDryRun)
             .changes
     }
 
-    private func refusal(of text: String) async -> String {
+    private func refusal(of text: String) -> String {
         do {
-            try await render(text)
+            try render(text)
             return "accepted"
         } catch {
             return "\(error)"
@@ -46,19 +46,19 @@ final class KubernetesTests {
     }
 
     /// Renders a file before and after its cluster has answered.
-    private func found(_ text: String = file()) async throws {
-        try await render(text)
+    private func found(_ text: String = file()) throws {
+        try render(text)
         try folder.bind(toCluster: "one")
-        try await render(text)
+        try render(text)
     }
 
     /// Acts as `tenon deploy apply` on a cluster of `members` pods, and returns its `next` lines.
     private func apply(_ text: String, members: Int, after: Int? = nil, replacing lost: Int? = nil)
-        async throws -> [String]
+        throws -> [String]
     {
-        let deployment = try await read(text)
+        let deployment = try read(text)
         var directory = Directory(
-            nodes: try await read(Self.file(nodes: members)).members, keyspaces: [], tablets: [])
+            nodes: try read(Self.file(nodes: members)).members, keyspaces: [], tablets: [])
         directory.logic = ClusterLogic(.newest)
         var consent = Convergence.Consent()
         consent.replacements = lost.map { [Kubernetes.pod($0)] } ?? []
@@ -124,34 +124,34 @@ final class KubernetesTests {
     ]
 
     @Test(arguments: mistakes)
-    func `a mistake names its place, and nothing is written`(text: String, words: String) async {
-        #expect(await refusal(of: text).contains(words))
+    func `a mistake names its place, and nothing is written`(text: String, words: String) {
+        #expect(refusal(of: text).contains(words))
         #expect(!FileManager.default.fileExists(atPath: folder.path))
     }
 
-    @Test func `the places and the namespace of a running cluster stay`() async throws {
-        try await found()
-        #expect(await refusal(of: Self.file().replacing("a/3", with: "a/4")).contains("must stay"))
+    @Test func `the places and the namespace of a running cluster stay`() throws {
+        try found()
+        #expect(refusal(of: Self.file().replacing("a/3", with: "a/4")).contains("must stay"))
         let moved = Self.file(Self.zones + #", "namespace": "other""#)
-        #expect(await refusal(of: moved).contains("the address of node tenon-0"))
+        #expect(refusal(of: moved).contains("the address of node tenon-0"))
     }
 
     // MARK: Manifests
 
-    @Test func `a dry run writes nothing, and a second run changes nothing`() async throws {
-        #expect(try await render(isDryRun: true).contains(Kubernetes.manifests))
+    @Test func `a dry run writes nothing, and a second run changes nothing`() throws {
+        #expect(try render(isDryRun: true).contains(Kubernetes.manifests))
         #expect(!FileManager.default.fileExists(atPath: folder.path))
-        try await found()
-        #expect(try await render() == [])
+        try found()
+        #expect(try render() == [])
     }
 
-    @Test func `the services and the ban of a new cluster follow the first answer`() async throws {
+    @Test func `the services and the ban of a new cluster follow the first answer`() throws {
         let text = Self.file(Self.zones, #""backup": {"to": "s3://b/c"}, "gateway": {}"#)
-        try await render(text)
+        try render(text)
         #expect(try names("StatefulSet") == ["tenon"])
         #expect(try objects("ConfigMap").map { $0["data"]?["founding-wait"] } == ["3s"])
         let before = try spec()
-        try await found(text)
+        try found(text)
         #expect(try names("StatefulSet") == ["tenon", "tenon-backup", "tenon-gateway"])
         #expect(try objects("ConfigMap").map { $0["data"]?["founding-wait"] } == ["never"])
         #expect(try objects("ConfigMap").map { $0["immutable"] } == [true])
@@ -160,22 +160,22 @@ final class KubernetesTests {
     }
 
     @Test func `the keys of nodes are immutable, and another folder has another selector`()
-        async throws
+        throws
     {
-        try await render()
+        try render()
         let flags = try objects("Secret").map { $0["immutable"] }
         #expect(flags == Array(repeating: JSON.bool(true), count: 6))
         let first = try spec()["selector"]
         try FileManager.default.removeItem(atPath: folder.path)
-        try await render()
+        try render()
         #expect(try spec()["selector"] != first)
     }
 
     @Test func `a setting reaches the node unexpanded, and no key exists without encryption`()
-        async throws
+        throws
     {
         let rest = #""backup": false, "encryption": false, "settings": {"http-host": "$(POD)"}"#
-        try await render(Self.file(Self.zones + #", "memory": "16GiB""#, rest))
+        try render(Self.file(Self.zones + #", "memory": "16GiB""#, rest))
         let text = try spec().text
         #expect(text.contains(#"{"name":"TENON_HTTP_HOST","value":"$$(POD)"}"#))
         #expect(text.contains(#"{"name":"TENON_MEMORY_BYTES","value":"8GiB"}"#))
@@ -187,38 +187,38 @@ final class KubernetesTests {
     private static let kubectlApply: String = "kubectl apply --server-side -f manifests.json"
     private static let kubectlDelete: String = "kubectl -n tenon delete --ignore-not-found "
 
-    @Test func `new pods wait for their invitations, and change no old pod`() async throws {
-        try await found()
+    @Test func `new pods wait for their invitations, and change no old pod`() throws {
+        try found()
         let (template, five) = (try spec()["template"], Self.file(nodes: 5))
-        try await render(five)
+        try render(five)
         #expect(try spec()["replicas"] == 3)
-        #expect(try await apply(five, members: 3) == [Self.kubectlApply])
+        #expect(try apply(five, members: 3) == [Self.kubectlApply])
         #expect(try spec()["replicas"] == 5 && spec()["template"] == template)
         #expect(try settings(ofPod: "tenon-4") == #"{"join":"seed:7501"}"#)
         #expect(
             try settings(ofPod: "tenon-0")?.hasSuffix(#"tenon-2.tenon.tenon.svc:7501"}"#) == true)
-        #expect(try await apply(five, members: 5) == [])
+        #expect(try apply(five, members: 5) == [])
     }
 
-    @Test func `a pod stays until its node is removed`() async throws {
-        try await found(Self.file(nodes: 4))
-        try await render()
-        #expect(try await apply(Self.file(), members: 4) == [])
+    @Test func `a pod stays until its node is removed`() throws {
+        try found(Self.file(nodes: 4))
+        try render()
+        #expect(try apply(Self.file(), members: 4) == [])
         #expect(try spec()["replicas"] == 4)
         let rest = "pvc/data-tenon-3 secret/tenon-3-identity secret/tenon-3-key"
         #expect(
-            try await apply(Self.file(), members: 4, after: 3) == [
+            try apply(Self.file(), members: 4, after: 3) == [
                 Self.kubectlApply, Self.kubectlDelete + rest,
             ])
         #expect(try spec()["replicas"] == 3)
     }
 
-    @Test func `no removal leaves the zones uneven`() async throws {
-        try await found(Self.file(nodes: 4))
-        var members = try await read(Self.file(nodes: 4)).members
+    @Test func `no removal leaves the zones uneven`() throws {
+        try found(Self.file(nodes: 4))
+        var members = try read(Self.file(nodes: 4)).members
         var consent = Convergence.Consent()
         consent.removals = ["tenon-3"]
-        let deployment = try await read(Self.file())
+        let deployment = try read(Self.file())
         func plan() throws -> Convergence {
             let directory = Directory(nodes: members, keyspaces: [], tablets: [])
             return try Convergence(
@@ -232,11 +232,11 @@ final class KubernetesTests {
     }
 
     @Test func `a successor gets its secret before its pod and its volume are deleted`()
-        async throws
+        throws
     {
-        try await found()
+        try found()
         #expect(
-            try await apply(Self.file(), members: 3, replacing: 1) == [
+            try apply(Self.file(), members: 3, replacing: 1) == [
                 Self.kubectlDelete + "secret/tenon-1-identity", Self.kubectlApply,
                 Self.kubectlDelete + "pvc/data-tenon-1 pod/tenon-1",
             ])

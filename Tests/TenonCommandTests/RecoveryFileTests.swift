@@ -1,13 +1,12 @@
 import Foundation
 import TenonCore
+import TenonFolders
 import TenonLocalCluster
 import TenonNode
 import TenonRecovery
 import TenonWire
 import TenonText
 import Testing
-
-@testable import tenon
 
 @Suite struct RecoveryFileTests {
     @Test func `reports and plans go through their files, and an edit of the record is seen`()

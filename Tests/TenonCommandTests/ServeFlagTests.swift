@@ -6,13 +6,14 @@ import Testing
 
 @Suite struct ServeFlagTests {
     @Test func `each setting of serve has a flag that gives only this setting`() throws {
-        for (name, kind) in ServeSettings.kinds {
-            let (words, value) = kind == .flag ? ([], "true") : (["7"], "7")
-            #expect(try Serve.parse(["--\(name)"] + words).flags == [name: value])
+        for setting in ServeSetting.all {
+            let isFlag = setting.kind == .flag
+            let serve = try Serve.parse(["--\(setting.name)"] + (isFlag ? [] : ["7"]))
+            #expect(serve.flags.values == [setting.name: isFlag ? "true" : "7"])
         }
     }
 
     @Test func `the file of the settings is no setting`() throws {
-        #expect(try Serve.parse(["--config", "node.json"]).flags.isEmpty)
+        #expect(try Serve.parse(["--config", "node.json"]).flags.values.isEmpty)
     }
 }

@@ -1,10 +1,11 @@
 import Foundation
 import TenonServer
+import TenonTestTraits
 import Testing
 
 @testable import TenonLocalCluster
 
-@Suite struct ServeOptionTests {
+@Suite(.waits) struct ServeOptionTests {
     private let folder = NSTemporaryDirectory() + "tenon-options-\(UUID().uuidString)"
 
     /// A request for a node whose process ends at once.
@@ -45,7 +46,7 @@ import Testing
         #expect(try LocalCluster.open(directory: folder).layout == made.layout)
     }
 
-    @Test(arguments: ServeSettings.kinds.filter { $0.kind == .flag }.map(\.name))
+    @Test(arguments: ServeSetting.all.filter { $0.kind == .flag }.map(\.name))
     func `true sets a flag, and false removes it`(flag: String) throws {
         func options(_ settings: String...) throws -> [String] {
             try ClusterLayout.serveOptions(settings: settings)

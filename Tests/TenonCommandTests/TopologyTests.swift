@@ -47,7 +47,8 @@ struct TopologyTests {
         #expect(down.keyspaces.first?.findings.last?.worst == nil)
         let few = TopologyCheck(directory(places, voters: [1]), down: [])
         #expect(few.risks == ["default has a tablet with 1 voters instead of 3"])
-        #expect(few.json.text.contains("\"risks\":[\"default has a tablet"))
+        #expect(
+            try JSONText.encode(few, pretty: false).contains("\"risks\":[\"default has a tablet"))
         let alone = TopologyCheck(directory([places[0]], voters: [1]), down: [])
         #expect(alone.risks == ["default has tablets with 1 voters instead of 3: add nodes"])
     }

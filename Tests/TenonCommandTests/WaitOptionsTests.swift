@@ -1,11 +1,12 @@
 import TenonClient
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import tenon
 
-@Suite struct WaitOptionsTests {
+@Suite(.waits) struct WaitOptionsTests {
     private func directory(_ version: UInt64, nodes: UInt32) -> Directory {
         Directory(
             version: Timestamp(version),

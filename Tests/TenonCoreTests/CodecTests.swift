@@ -144,7 +144,7 @@ struct CodecTests {
             writer.take() == [
                 1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0,
             ])
-        var batch = CommandBatchBuilder(logicVersion: LogicVersion(1))
+        var batch = CommandBatchBuilder(clusterVersion: ClusterVersion(1))
         batch.append([7, 8])
         #expect(
             batch.finish(base: Timestamp(5)) == [

@@ -5,19 +5,17 @@ import Testing
 @testable import TenonDirectory
 
 struct BorderCauseTests {
-    @Test(arguments: [LogicVersion.aging, .combining])
-    func `a border names its cause only if all programs can read it`(logic: LogicVersion) throws {
-        var records = DirectoryRecords()
-        var change = try DirectoryChange(records.state)
-        change.put(ClusterLogic(logic))
-        records.take(change)
-        change = try DirectoryChange(records.state)
-        change.loosenBorder(of: TabletID(3), cause: .load)
-        records.take(change)
-        let value = logic == .aging ? Bytes() : Bytes([2] as [UInt8])
+    @Test func `a border names its cause, and an old record has none`() throws {
         let key = DirectoryKey.looseBorder(TabletID(3)).bytes
-        #expect(change.operations == [.put(key: key, value: value, condition: .none)])
-        #expect(try records.state.borderCauses[TabletID(3)] == (logic == .aging ? .unknown : .load))
+        var change = try DirectoryChange(DirectoryRecords().state)
+        change.loosenBorder(of: TabletID(3), cause: .load)
+        let load = Bytes([2] as [UInt8])
+        #expect(change.operations == [.put(key: key, value: load, condition: .none)])
+        for (value, cause) in [(load, BorderCause.load), (Bytes(), .unknown)] {
+            let record = (key: key, value: StoredValue(bytes: value, version: Timestamp(1)))
+            let state = try DirectoryState([record], at: Timestamp(1))
+            #expect(state.borderCauses[TabletID(3)] == cause)
+        }
     }
 
     @Test func `only a border of load goes although its tablet is large`() {

@@ -1,5 +1,6 @@
 import TenonCore
 import TenonPlacement
+import TenonPlacement
 import TenonWire
 import Testing
 
@@ -244,6 +245,10 @@ import Testing
         records.take(try records.state.change(for: .remove(node: "n3", replacement: "n4")))
         var controller = DirectoryController()
         controller.read(try records.state, through: .zero)
+        // The planner moves no tablet of unknown size.
+        var report = CopyReport()
+        report.sizes = controller.state.directory.tablets.map { .init(tablet: $0.id, bytes: 0) }
+        controller.take(report, from: NodeID(1), now: .zero)
         func plans(at second: Int, areElectionsWaiting: Bool) -> Bool {
             !controller.nextSteps(
                 applied: .zero, isAlive: { _ in true }, lost: [],

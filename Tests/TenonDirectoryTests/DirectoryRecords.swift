@@ -21,13 +21,13 @@ struct DirectoryRecords {
                 id: NodeID(UInt32(number)), name: "n\(number)", address: "10.0.0.\(number):7501",
                 locality: "")
         }
-        self.init(nodes, founders: 3, logic: .first)
+        self.init(nodes, founders: 3, logic: .oldestLive)
     }
 
-    init(_ nodes: [Directory.Node], founders: Int, logic: LogicVersion) {
+    init(_ nodes: [Directory.Node], founders: Int, logic: ClusterVersion) {
         let content = InitialDirectory.content(Array(nodes.prefix(founders)), count: 1)
         var change = DirectoryChange(DirectoryState())
-        if logic != .first { change.put(ClusterLogic(logic)) }
+        change.put(ClusterLogic(logic))
         for node in nodes { change.put(node) }
         for keyspace in content.keyspaces { change.put(keyspace) }
         for tablet in content.tablets { change.put(tablet) }

@@ -1,5 +1,6 @@
 import TenonCore
 import TenonPlacement
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -247,7 +248,7 @@ private struct Reach {
     func survives(_ level: FailureLevel) -> Bool { fatal(level).isEmpty }
 }
 
-@Suite struct OrderPropertyTests {
+@Suite(.needs(.optimisedEngine)) struct OrderPropertyTests {
     @Test(arguments: 0..<40)
     func `no order or move weakens a keyspace, fills a disk, or hangs in silence`(seed: Int) throws
     {

@@ -24,10 +24,9 @@ final class SafeguardOrderTests {
     ]
 
     init() throws {
-        var upgrade = DirectoryChange(try records.state)
-        upgrade.put(ClusterLogic(.aging))
-        upgrade.put(EncryptionPlan(cipher: .aes256GCM))
-        records.take(upgrade)
+        var change = DirectoryChange(try records.state)
+        change.put(EncryptionPlan(cipher: .aes256GCM))
+        records.take(change)
         for name in ["alice", "bob"] {
             try give(.access(.grant(Grant(principal: name, role: "security", until: .never))))
         }
@@ -117,11 +116,6 @@ final class SafeguardOrderTests {
         #expect(
             isRefused(approval()) && isRefused(approval(GuardedAction(.release, "default", "case")))
         )
-    }
-
-    @Test func `safeguards wait for the end of an upgrade`() {
-        records = DirectoryRecords()
-        #expect(isRefused(hold))
     }
 
     @Test func `the formats of safeguards stay the same`() throws {

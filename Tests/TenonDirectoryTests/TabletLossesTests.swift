@@ -7,9 +7,6 @@ import Testing
 struct TabletLossesTests {
     @Test func `only a tablet that the plan gave up gets a successor, on a survivor`() throws {
         var records = DirectoryRecords()
-        var upgrade = DirectoryChange(try records.state)
-        upgrade.put(ClusterLogic(.aging))
-        records.take(upgrade)
         var controller = DirectoryController()
         controller.read(try records.state, through: LogIndex(1))
         let lost = [1, 2, 3].map { NodeID($0) }

@@ -1,5 +1,7 @@
+import TenonChecker
 import TenonClient
 import TenonCore
+import TenonTestTraits
 import Testing
 
 @testable import TenonDrillSuite
@@ -93,7 +95,7 @@ private final class MemoryStore: BusinessStore {
     }
 }
 
-@Suite("Business scenarios") struct BusinessScenarioTests {
+@Suite("Business scenarios", .waits) struct BusinessScenarioTests {
     private func load(_ scenario: BusinessScenario, on store: MemoryStore) -> any BusinessLoad {
         let homes = ["sh/00-", "bj/00-"]
         return switch scenario {
@@ -113,12 +115,11 @@ private final class MemoryStore: BusinessStore {
         try await load.prepare()
         var random = SeededGenerator(seed: 7)
         for _ in 0..<300 {
-            try await load.step(&random)
-            load.tally.noteDone()
+            try await load.journal.attempt { try await load.step(&random) }
         }
         spoiling(store)
         try await load.settle()
-        return load.tally.verdict(of: scenario)
+        return BusinessVerdict(scenario, load.journal.tally)
     }
 
     @Test("On a store that keeps its promises each passes", arguments: BusinessScenario.allCases)
@@ -150,15 +151,15 @@ private final class MemoryStore: BusinessStore {
 
     @Test("One that did nothing has not passed")
     func idle() {
-        #expect(!BusinessTally().verdict(of: .journal).passed)
+        #expect(!BusinessVerdict(.journal, BusinessJournal([]).tally).passed)
     }
 
     @Test("Problems are bounded")
-    func bounded() {
-        let tally = BusinessTally()
-        tally.noteDone()
-        for number in 0..<1_000 { tally.check(false, "\(number)") }
-        let verdict = tally.verdict(of: .journal)
+    func bounded() async throws {
+        let journal = BusinessJournal([])
+        try await journal.attempt {}
+        for number in 0..<1_000 { journal.check(false, "\(number)") }
+        let verdict = BusinessVerdict(.journal, journal.tally)
         #expect(verdict.problems.count == 20 && verdict.checked == 1_000)
     }
 }

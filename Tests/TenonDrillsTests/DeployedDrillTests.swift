@@ -142,19 +142,19 @@ struct DeployedDrillTests {
     func `the loaded tablets have the homes of the model`(homes: [String: String]) {
         var model = directory.keyspaces[0]
         model.policy.homes = homes.map { .init(prefix: Bytes($0), city: $1) }
-        let shape = TemporaryKeyspace(like: model, logic: .first)
+        let shape = TemporaryKeyspace(like: model)
         let found = shape.starts.map { start in
             (shape.settings.homes ?? []).filter { Bytes(start).starts(with: $0.prefix) }.map(\.city)
         }
         #expect(Set(found) == Set(homes.values.map { [$0] }))
-        #expect(shape.settings.options.isEmpty)
+        #expect(shape.settings.options[number: .bytesMax] == 1 << 30)
     }
 
     @Test(arguments: [(1, 1), (3, 3), (4, 3), (5, 5), (9, 7)])
     func `the copy has a number of replicas that an order accepts`(given: Int, copied: Int) {
         var model = directory.keyspaces[0]
         model.replicas = given
-        #expect(TemporaryKeyspace(like: model, logic: .first).settings.replicas == copied)
+        #expect(TemporaryKeyspace(like: model).settings.replicas == copied)
     }
 
     @Test func `a loss without a voter is refused, and a fault learns all networks`() throws {

@@ -106,10 +106,10 @@ struct DrillTests {
 
     @Test("The median of an even number of gaps lies between the middle two")
     func spread() {
-        #expect(DrillReport.Spread([3, 1, 2]).median == 2)
-        #expect(DrillReport.Spread([4, 1, 2, 3]).median == 2.5)
-        #expect(DrillReport.Spread([4, 1, 2, 3]).max == 4)
-        #expect(DrillReport.Spread([]).max == 0)
+        #expect(RoundsFigures.Spread([3, 1, 2]).median == 2)
+        #expect(RoundsFigures.Spread([4, 1, 2, 3]).median == 2.5)
+        #expect(RoundsFigures.Spread([4, 1, 2, 3]).max == 4)
+        #expect(RoundsFigures.Spread([]).max == 0)
     }
 
     @Test("A drill's rounds meet the leader as often as asked, then the others, for each injection")

@@ -85,9 +85,9 @@ struct FaultDrillTests {
     }
 
     private func round(
-        _ injection: Injection, _ target: FaultTarget, _ change: (inout DrillReport.Round) -> Void
-    ) -> DrillReport.Round {
-        var round = DrillReport.Round(
+        _ injection: Injection, _ target: FaultTarget, _ change: (inout RoundsFigures.Round) -> Void
+    ) -> RoundsFigures.Round {
+        var round = RoundsFigures.Round(
             faultAt: "", injection: injection, target: target, node: "n1",
             faultSeconds: 8, gapSeconds: 0,
             acknowledged: 0, refused: 0, unknown: 0, lost: 0, stale: 0, inFlightAtFault: 0,
@@ -102,7 +102,7 @@ struct FaultDrillTests {
     func judgement() {
         func complains(
             _ injection: Injection, _ target: FaultTarget,
-            _ change: (inout DrillReport.Round) -> Void
+            _ change: (inout RoundsFigures.Round) -> Void
         ) -> Bool {
             !RoundJudgement.complaints(about: round(injection, target, change)).isEmpty
         }

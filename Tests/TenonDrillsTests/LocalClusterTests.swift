@@ -1,11 +1,12 @@
 import Foundation
 import TenonCore
+import TenonTestTraits
 import Testing
 
 @testable import TenonDrills
 @testable import TenonLocalCluster
 
-@Suite("Processes of a local cluster")
+@Suite("Processes of a local cluster", .waits)
 struct LocalClusterTests {
     @Test("A process is read from /proc whatever its name holds")
     func processStat() throws {

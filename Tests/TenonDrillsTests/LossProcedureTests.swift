@@ -14,7 +14,7 @@ struct LossProcedureTests {
 
     /// Returns a cluster with a node in each of the places, such as `a1` for a city and datacenter.
     private static func cluster(
-        _ places: String, _ rule: AcknowledgementRule = .majority, logic: LogicVersion = .newest
+        _ places: String, _ rule: AcknowledgementRule = .majority
     ) throws -> Directory {
         let nodes = places.split(separator: " ").enumerated().map {
             Directory.Node(
@@ -22,7 +22,7 @@ struct LossProcedureTests {
                 locality: "city=\($1.prefix(1)),dc=\($1)")
         }
         var directory = InitialDirectory.content(nodes, count: 1)
-        directory.logic = ClusterLogic(logic)
+        directory.logic = ClusterLogic(.newest)
         let settings = KeyspaceSettings(
             replicas: min(5, (nodes.count - 1) | 1), homes: [.init(prefix: "", city: "a")],
             acknowledgement: rule)
@@ -30,8 +30,8 @@ struct LossProcedureTests {
             .forecast()
     }
 
-    private func bank(logic: LogicVersion = .newest) throws -> Directory {
-        try Self.cluster("a1 a1 a2 b1 b1", .city, logic: logic)
+    private func bank() throws -> Directory {
+        try Self.cluster("a1 a1 a2 b1 b1", .city)
     }
 
     private func plan(_ lose: String, _ options: String = "", in directory: Directory)
@@ -51,17 +51,14 @@ struct LossProcedureTests {
             ?? ""
     }
 
-    @Test(arguments: [LogicVersion.combining, .newest])
-    func `the refusal of each city names the options that drill it`(logic: LogicVersion) throws {
-        let directory = try bank(logic: logic)
+    @Test func `the refusal of each city names the options that drill it`() throws {
+        let directory = try bank()
         for (city, site) in [("city=a", "a"), ("city=b", nil)] {
             let advice = try #require(
                 refusal(city, in: directory).split(separator: "`").dropFirst().first)
             let procedure = try plan(city, String(advice), in: directory)
             #expect(procedure == LossProcedure(site: site, lifts: ["default"]))
         }
-        let order = DirectoryOrder.drain(node: "n1")
-        #expect(directory.forcing(order) == (logic == .combining ? order : .forced(order)))
     }
 
     @Test func `only a named keyspace is lifted, and only if it would stop`() throws {

@@ -1,11 +1,12 @@
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonDrills
 @testable import TenonLocalCluster
 
-@Suite("The proxy that loses answers", .timeLimit(.minutes(10)))
+@Suite("The proxy that loses answers", .timeLimit(.minutes(10)), .waits)
 struct LossyProxyTests {
     /// A node that gives each request the same answer, for as many requests as come.
     private struct EchoNode {

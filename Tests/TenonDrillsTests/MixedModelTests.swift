@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -191,14 +191,15 @@ struct MixedModelTests {
     }
 
     @Test func `a round fails if a kind of load or fault never happened`() {
-        var counts = Dictionary(uniqueKeysWithValues: MixedActivity.allCases.map { ($0, 1) })
-        func judged(_ error: String? = nil) -> DrillSummary {
-            EverythingReport(rounds: [.init(seed: 7, history, counts: counts, brokenBy: error)])
-                .result.summary
+        var history = history
+        history.counts = Dictionary(uniqueKeysWithValues: MixedActivity.allCases.map { ($0, 1) })
+        func judged(_ error: String? = nil) -> DrillReport {
+            EverythingFigures(rounds: [.init(seed: 7, history, brokenBy: error)])
+                .report
         }
         #expect(judged().verdict == .passed)
         #expect(judged("n1 has ended").verdict == .failed)
-        counts[.merge] = nil
+        history.counts[.merge] = nil
         #expect(judged().failures == ["seed 7: the round had no merge"])
     }
 

@@ -1,15 +1,17 @@
-import Foundation
+import FoundationEssentials
 import TenonChecker
 import TenonCore
 import TenonDrills
 import TenonReports
+import TenonTestTraits
+import TenonText
 import Testing
 
 @testable import TenonDrillSuite
 
 /// `Tests/HTTP/test_reports.py` opens the pages in a browser.
-@Suite struct ReportPageTests {
-    private var summary = DrillSummary(drill: "d", subject: "s", verdict: .passed, failures: [])
+@Suite(.waits) struct ReportPageTests {
+    private var report = DrillReport()
 
     private func moment(_ milliseconds: Int) -> Instant { .zero + .milliseconds(milliseconds) }
 
@@ -52,22 +54,35 @@ import Testing
     }
 
     @Test mutating func `the picture states the results, the pause and the new leader`() {
-        (summary.timeLine, summary.gapSeconds, summary.acknowledged) = (line([4: "a"]), 1.5, 9)
-        let picture = DrillPicture(summary: summary).file
+        report.timeLine = line([4: "a"])
+        report.gapSeconds = 1.5
+        report.check(lost: 0, of: 9)
+        let picture = DrillPicture(report: report).file
         for text in ["Passed", "1.50 s", "of 9 acknowledged", "paused 1.50 s", "n3"] {
             #expect(picture.contains(">\(text)</text>"))
         }
     }
 
     @Test mutating func `the RPO is zero only if writes were checked and none was lost`() {
-        #expect(summary.recoveryPoint == nil)
-        summary.acknowledged = 9
-        #expect(summary.recoveryPoint == 0)
-        (summary.lost, summary.rpoSeconds) = (2, 0)
-        #expect(summary.recoveryPoint == nil)
-        summary.rpoSeconds = DrillSummary.rpoSeconds(
+        #expect(report.recoveryPoint == nil)
+        report.acknowledged = 9
+        #expect(report.recoveryPoint == nil)
+        report.lost = 0
+        #expect(report.recoveryPoint == 0)
+        (report.lost, report.rpoSeconds) = (2, 0)
+        #expect(report.recoveryPoint == nil)
+        report.rpoSeconds = DrillReport.rpoSeconds(
             lost: puts([1_900, 1_750], tablet: 4), faultAt: moment(2_000))
-        #expect(summary.recoveryPoint == 0.25)
+        #expect(report.recoveryPoint == 0.25)
+    }
+
+    @Test mutating func `the worst check decides, and a load without writes proves nothing`() {
+        report.check(lost: 0, of: 9)
+        #expect(report.text == "PASSED: lost 0, acknowledged 9")
+        report.check("Bound", false, else: "late", isExcused: true)
+        #expect(report.text == "INCONCLUSIVE: late")
+        report.check(lost: 0, of: 0)
+        #expect(report.text == "FAILED: late; no write was acknowledged")
     }
 
     @Test func `interpolated text stays text, even before a combining mark`() {
@@ -86,10 +101,11 @@ import Testing
         let plan = DrillPlan.restore
         var runner = DrillRunner(plan, rounds: plan.rounds(1, injections: plan.injections), in: "")
         runner.seed = 7
-        var result = RestoreDrill.Report().result
-        result.name(by: runner)
+        var result = RestoreDrill.Figures().report
+        runner.name(&result, commit: "v1.0.0")
         let filing = try DrillFiling(result)
-        #expect(filing.line.contains(#""seed":7,"summary":{"#) && !filing.line.contains("unknown"))
+        let line = try JSONText.encode(filing.report, pretty: false)
+        #expect(line.contains(#""seed":7,"summary":{"#) && !line.contains("unknown"))
         try await filing.file(at: folder.appending(path: name).path, recordingWith: nil) { _ in }
         let files = try FileManager.default.contentsOfDirectory(atPath: folder.path)
         #expect(Set(files) == [name, "report.html", "report.svg"])

@@ -1,11 +1,12 @@
 import Foundation
 import TenonCore
+import TenonTestTraits
 import Testing
 
 @testable import TenonDrillSuite
 @testable import TenonLocalCluster
 
-@Suite(.timeLimit(.minutes(10)))
+@Suite(.timeLimit(.minutes(10)), .waits)
 struct ShellJobTests {
     private let lines = Locked<[String]>([])
     private let long = Duration.seconds(100)

@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 import TenonChecker
 import TenonCore
 import Testing
@@ -35,14 +35,14 @@ struct VerdictTests {
         _ drill: DrillPlan = .leaderDrain, _ injection: Injection = .drain,
         _ target: FaultTarget = .leader, stops: [Range<Int>] = [], paused: [Range<Int>] = [],
         isSpoiled: Bool = false,
-        _ change: (inout RoundEvidence, inout DrillReport.Round) -> Void = { _, _ in }
-    ) -> DrillReport.Round {
+        _ change: (inout RoundEvidence, inout RoundsFigures.Round) -> Void = { _, _ in }
+    ) -> RoundsFigures.Round {
         var evidence = RoundEvidence(
             drill: drill, plan: PlannedRound(injection: injection, target: target), nodes: [],
             tablets: [tablet], wallTime: Date(timeIntervalSince1970: 10), start: .zero, claims: [:],
             fault: at(10_000)..<at(30_000), observed: FaultObservation(endedAt: at(25_000)),
             recording: Recording(operations: puts(stops: stops), latencies: [], unsent: 0))
-        var round = DrillReport.Round(
+        var round = RoundsFigures.Round(
             faultAt: "", injection: injection, target: target, node: "n1", faultSeconds: 15,
             acknowledged: 0, refused: 0, unknown: 0, lost: 0, stale: 0, inFlightAtFault: 0,
             latencyMillis: .init(p50: 0, p99: 0, max: 0), linearizability: "holds")
@@ -55,18 +55,19 @@ struct VerdictTests {
         return [tablet: [first, LeaderWatch.Claim(at: at(milliseconds), term: 2, node: NodeID(2))]]
     }
 
-    private func attempts(_ verdicts: DrillVerdict...) -> DrillReport {
+    private func attempts(_ verdicts: DrillVerdict...) -> RoundsFigures {
         let attempts = verdicts.enumerated().map { place, verdict in
             let stops = verdict == .passed ? [] : [12_000..<13_000]
             return judged(stops: stops, paused: verdict == .failed ? [] : stops) {
                 $1.attempt = place + 1
+                $1.acknowledged = 1
             }
         }
-        let configuration = DrillReport.Configuration(
+        let configuration = RoundsFigures.Configuration(
             nodes: 3, tablets: 1, workers: 1, keysPerRound: 1, valueBytes: 1,
             maximumOperationsPerSecond: 1, operationsPerSecond: 1, operationsPerSecondAtFault: 1,
             writesInFlight: 1, dropsOneAnswerIn: 1, gapBoundSeconds: 0.5, serveOptions: [])
-        return DrillReport(
+        return RoundsFigures(
             plan: .leaderDrain, injections: [.drain], configuration: configuration,
             attempts: attempts)
     }
@@ -165,7 +166,7 @@ struct VerdictTests {
 
     @Test func `no pause excuses wrong data or a broken rule`() {
         let stop = [12_000..<14_000]
-        let flaws: [(inout RoundEvidence, inout DrillReport.Round) -> Void] = [
+        let flaws: [(inout RoundEvidence, inout RoundsFigures.Round) -> Void] = [
             { $1.lost = 1 }, { ($1.lost, $1.lostOutsideWindow) = (1, 0) }, { $1.stale = 1 },
             { $1.linearizability = "violated: k" },
             { evidence, _ in evidence.observed.problems = ["the intruder was not refused"] },
@@ -186,15 +187,15 @@ struct VerdictTests {
         #expect(!attempts(.passed).attempts.needsRepetition)
         let disturbed = attempts(.inconclusive, .inconclusive, .inconclusive)
         #expect(!disturbed.attempts.needsRepetition && disturbed.discardedRounds.count == 2)
-        #expect(disturbed.verdict == .inconclusive && disturbed.failures.count == 1)
+        #expect(disturbed.report.verdict == .inconclusive && disturbed.report.failures.count == 1)
     }
 
     @Test func `the last attempt decides, unless a discarded attempt has lost a write`() {
-        #expect(attempts(.inconclusive, .failed).verdict == .failed)
+        #expect(attempts(.inconclusive, .failed).report.verdict == .failed)
         var findings = attempts(.inconclusive, .passed)
-        #expect(findings.verdict == .passed)
+        #expect(findings.report.verdict == .passed)
         findings.attempts[0].lost = 1
-        #expect(findings.verdict == .failed)
+        #expect(findings.report.verdict == .failed)
     }
 
     @Test func `the write RTO shows a late stop, and counts from its start`() {

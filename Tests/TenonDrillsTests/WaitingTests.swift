@@ -1,9 +1,10 @@
 import TenonClient
 import TenonCore
 import TenonDrills
+import TenonTestTraits
 import Testing
 
-@Suite struct WaitingTests {
+@Suite(.waits) struct WaitingTests {
     private struct Failure: Error, Equatable { var number: Int }
 
     @Test func `polling looks once without time, and otherwise until it finds a value`()

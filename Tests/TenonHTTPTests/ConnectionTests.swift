@@ -5,13 +5,14 @@ import NIOPosix
 import TenonClient
 import TenonCore
 import TenonOperations
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonHTTP
 
 /// Clients that misbehave, against a server with short deadlines and without a node.
-@Suite struct ConnectionTests {
+@Suite(.waits) struct ConnectionTests {
     private typealias Socket = NIOAsyncChannel<ByteBuffer, ByteBuffer>
 
     private static let lastRequest = "GET /health/live HTTP/1.1\r\nConnection: close\r\n\r\n"
@@ -71,6 +72,14 @@ import Testing
         return true
     }
 
+    private static func stream(
+        on channel: any Channel, of server: HTTPServer, in version: HTTPVersion
+    ) throws -> EventStream {
+        try channel.pipeline.syncOperations.addHandler(HTTPResponseEncoder())
+        let deadline = ConnectionDeadline(of: channel)
+        return EventStream(on: channel, of: server, deadline, version: version) { nil }
+    }
+
     private func codes(in answers: String) -> [Substring] {
         answers.matches(of: /HTTP\/1\.1 (\d+)/).map(\.1)
     }
@@ -101,11 +110,8 @@ import Testing
                 .serverChannelOption(.autoRead, value: false).bind(host: "127.0.0.1", port: 0).get()
             defer { deaf.close(promise: nil) }
             let address = try #require(deaf.localAddress)
-            let stream = try await ClientBootstrap(group: server.loop).connect(to: address).map {
-                EventStream(on: $0, of: server, ConnectionDeadline(of: $0), version: .http1_1) {
-                    nil
-                }
-            }.get()
+            let stream = try await ClientBootstrap(group: server.loop).connect(to: address)
+                .flatMapThrowing { try Self.stream(on: $0, of: server, in: .http1_1) }.get()
             var (sentBytes, hasShed) = (0, false)
             let piece = [UInt8](repeating: 0, count: 1 << 20)
             while await stream.send(piece, ifReaderIsSlow: { hasShed = true }) == nil {
@@ -114,6 +120,40 @@ import Testing
             }
             #expect(hasShed)
             #expect(try await server.loop.submit { server.bounds.eventBytes }.get() == 0)
+        }
+    }
+
+    @Test(arguments: [(HTTPVersion.http1_1, "2\r\nab\r\n0\r\n\r\n"), (.http1_0, "ab")])
+    func `a stream has chunks, except in the old HTTP`(version: HTTPVersion, body: String)
+        async throws
+    {
+        try await withServer { server, _ in
+            let accepted = server.loop.makePromise(of: (any Channel).self)
+            let listener = try await ServerBootstrap(group: server.loop).childChannelInitializer {
+                accepted.succeed($0)
+                return $0.eventLoop.makeSucceededVoidFuture()
+            }.bind(host: "127.0.0.1", port: 0).get()
+            defer { listener.close(promise: nil) }
+            let port = try #require(listener.localAddress?.port)
+            async let answer = exchange("", at: port)
+            let channel = try await accepted.futureResult.get()
+            let stream = try await server.loop.submit {
+                try Self.stream(on: channel, of: server, in: version)
+            }.get()
+            #expect(await stream.send(Array("ab".utf8), ifReaderIsSlow: {}) == nil)
+            try await server.loop.flatSubmit { stream.end(with: Response(type: "", [])) }.get()
+            try await channel.close()
+            #expect(try await answer.hasSuffix("\r\n\r\n" + body))
+        }
+    }
+
+    @Test func `the answer to HEAD has the length of the body, but not the body`() async throws {
+        try await withServer { _, port in
+            let text = "HEAD /health/live HTTP/1.1\r\n\r\n" + Self.lastRequest
+            let parts = try await exchange(text, at: port).split(separator: "\r\n\r\n")
+            try #require(parts.count == 3)
+            #expect(parts[0].contains("Content-Length: \(parts[2].utf8.count)\r\n"))
+            #expect(parts[1].hasPrefix("HTTP/1.1 200"))
         }
     }
 

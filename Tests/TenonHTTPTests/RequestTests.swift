@@ -3,13 +3,14 @@ import TenonClient
 import TenonCore
 import TenonOperations
 import TenonRequests
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonHTTP
 
 /// The checks of a request that need no node. `Tests/HTTP` tests real clusters.
-@Suite struct RequestTests {
+@Suite(.waits) struct RequestTests {
     private let time = WallTime(milliseconds: 0x0190_0000_0000)
 
     private func status(_ work: () throws -> Void) -> UInt {
@@ -97,25 +98,21 @@ import Testing
         #expect(answer.status == .serviceUnavailable)
     }
 
-    @Test(arguments: [LogicVersion.combining, .judging])
-    func `a key of another logic version is tried once in each form`(logic: LogicVersion)
-        async throws
-    {
+    @Test func `a key from before a migration is tried once in each form`() async throws {
         let key = try #require(IdempotencyKey("01900000-0000-7abc-8000-000000000001"))
         var sequences: [UInt64] = []
         let error = await #expect(throws: TenonError.self) {
             try await key.run(
                 .put(key: "a", value: "1", condition: .none), of: "a",
-                at: ClusterMoment(time: time, logic: logic)
+                at: ClusterMoment(time: time)
             ) { session throws(TenonError) in
                 sequences.append(session.sequence.rawValue)
-                throw TenonError(
-                    .invalid, .notApplied, WriteFingerprint.Conflict.otherForm.rawValue)
+                throw TenonError(refusal: WriteFingerprint.Conflict.otherForm.rawValue)
             }
         }
         // Nodes of all releases must derive this number.
         let marked: UInt64 = 0xF7B3_C767_C960_0000
-        #expect(sequences == (logic == .judging ? [marked, 1] : [1, marked]))
+        #expect(sequences == [marked, 1])
         #expect(error?.status == .conflict)
     }
 

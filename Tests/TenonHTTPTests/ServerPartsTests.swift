@@ -26,23 +26,6 @@ import Testing
         }
     }
 
-    @Test func `a pattern matches only requests that differ in the visible bytes of the path`()
-        throws
-    {
-        let head = HTTPRequestHead(version: .http1_1, method: .GET, uri: "/a", headers: ["A": "b"])
-        let bytes = Array("GET /a HTTP/1.1\r\nA: b\r\n\r\n".utf8)
-        let pattern = try #require(HeadPattern(ByteBuffer(bytes: bytes), parsedAs: head))
-        for place in bytes.indices {
-            #expect(pattern.match(ByteBuffer(bytes: bytes[..<place])) == nil)
-            for byte in UInt8.min ... .max where byte != bytes[place] {
-                var (changed, expected) = (bytes, head)
-                (changed[place], expected.uri) = (byte, "/\(Unicode.Scalar(byte))")
-                let isMatch = place == 5 && (0x21...0x7E).contains(byte)
-                #expect(pattern.match(ByteBuffer(bytes: changed)) == (isMatch ? expected : nil))
-            }
-        }
-    }
-
     @Test func `unread events have a bound, and leave the memory for bodies alone`() {
         var bounds = HTTPBounds(connectionsMax: 8)
         var verdicts = [
@@ -54,18 +37,16 @@ import Testing
         #expect(verdicts == [true, false, true, true, true])
     }
 
-    @Test func `an answer keeps its bytes while later answers are encoded`() {
-        var encoder = ResponseEncoder()
-        let cases: [(HTTPResponseStatus, Bytes, ResponseEncoder.Content)] = [
-            (.ok, "abc", .body), (.ok, "abcd", .length), (.notModified, "", .body),
-        ]
-        let answers = cases.map { status, body, content in
-            encoder.encode(
-                Response(status, type: "a/b", body: body, version: Version(7)), with: content,
-                keepsAlive: false, at: WallTime(milliseconds: 0))
-        }.map { String(buffer: $0) }
-        #expect(answers[0].hasSuffix("Content-Length: 3\r\nConnection: close\r\n\r\nabc"))
-        #expect(answers[1].hasSuffix("Content-Length: 4\r\nConnection: close\r\n\r\n"))
-        #expect(answers[2].hasSuffix("a/b\r\nETag: \"7\"\r\nConnection: close\r\n\r\n"))
+    @Test func `a head has the present date and epoch, and no header of an earlier answer`() {
+        var heads = ResponseHeads()
+        let value = Response(.ok, type: "a/b", body: "abc", version: Version(7))
+        let first = heads.head(of: value, keepsAlive: true, at: WallTime(milliseconds: 0), in: nil)
+        #expect(first.headers["ETag"] == ["\"7\""] && first.headers["Content-Length"] == ["3"])
+        let later = WallTime(milliseconds: 1_000)
+        let second = heads.head(of: .starting, keepsAlive: false, at: later, in: nil)
+        #expect(second.headers["ETag"] == [] && second.headers["Connection"] == ["close"])
+        #expect(second.headers["Date"] == ["Thu, 01 Jan 1970 00:00:01 GMT"])
+        let third = heads.head(of: value, keepsAlive: true, at: later, in: Epoch(2))
+        #expect(third.headers[EpochHeader.name] == ["2"])
     }
 }

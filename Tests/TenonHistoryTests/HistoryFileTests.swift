@@ -1,18 +1,31 @@
 import TenonChecker
 import TenonCore
 import TenonHistory
+import TenonText
 import Testing
 
 @Suite("History file")
 struct HistoryFileTests {
     private let examples = Array(HistoryExamples.text.utf8)
 
+    /// Returns the value of each line, with the fields of all objects in the order of their names.
+    private func fields(of file: [UInt8]) throws -> [JSON] {
+        func sorted(_ json: JSON) -> JSON {
+            switch json {
+            case .array(let items): .array(items.map(sorted))
+            case .object(let members):
+                .object(
+                    members.sorted { $0.name < $1.name }.map { .init($0.name, sorted($0.value)) })
+            default: json
+            }
+        }
+        return try file.split(separator: 0x0A).map { sorted(try JSONParser.parse($0)) }
+    }
+
     @Test func `every form of a line is read, and written as it was`() throws {
         let operations = try HistoryFile.decode(examples)
         #expect(operations.count == 21)
-        #expect(
-            String(decoding: HistoryFile.encode(operations), as: UTF8.self)
-                == HistoryExamples.text)
+        #expect(try fields(of: HistoryFile.encode(operations)) == fields(of: examples))
     }
 
     @Test func `a line has the operation that it names`() throws {
@@ -48,6 +61,7 @@ struct HistoryFileTests {
             #"{"p":1,"t0":2,"t1":3,"op":"get","key64":"!!!!","res":"ok"}"#,
             #"{"p":1,"t0":2,"t1":3,"op":"get","key":"\ud800","res":"ok"}"#,
             #"{"p":1,"t0":2,"t1":3,"op":"get","key":"k","res":"fine"}"#,
+            #"{"p":1,"t0":2,"t1":3,"op":"get","key":"k","res":"ok","res":"fail"}"#,
             #"{"p":1,"t0":2,"t1":3,"op":"get","key":"k","res":"ok"} x"#,
             String(repeating: "[", count: 100_000),
         ])
@@ -60,6 +74,20 @@ struct HistoryFileTests {
         #expect(throws: HistoryError.line(1, .field("keys64"))) {
             try HistoryFile.decode(Array(line.utf8))
         }
+    }
+
+    @Test(arguments: [
+        (#""p":1.5,"t0":2"#, HistoryError.field("p")), (#""p":1,"t0":-1"#, .field("t0")),
+        (#""p":1,"t0":2,"t1":1e99"#, .field("t1")), (#""p":1,"t0":2,"limit":-1"#, .field("limit")),
+        (#""p":1,"t0":2,"version":-1"#, .field("version")),
+        (#""p":1,"t0":2,"at":{"tablet":0.5,"version":"1"}"#, .field("tablet")),
+        (#""p" 1"#, .notJSON("a colon is missing, at byte 6")),
+    ])
+    func `an error has the wrong number or the reason of the parser`(
+        fields: String, cause: HistoryError
+    ) {
+        let line = #"{\#(fields),"op":"get","key":"k","res":"ok"}"#
+        #expect(throws: HistoryError.line(1, cause)) { try HistoryFile.decode(Array(line.utf8)) }
     }
 
     @Test("Cut anywhere, a line is refused and never read as another")

@@ -87,7 +87,7 @@ extension Operation {
 
     @Test func `a pool delays an expiry, and takes no holder once the value is due`() throws {
         // From logic version 7 on, a value that expires has no pool.
-        tablet.logic = .judging
+        tablet.logic = .pagedTables
         _ = try run(.putExpiring(key: "n", value: "7", lifetime: .seconds(1)))
         let vote = try tablet.prepare(1, .adjust(1))
         tablet.wallMilliseconds += 2_000
@@ -109,7 +109,7 @@ extension Operation {
         #expect(try tablet.value(key) == "31")
     }
 
-    @Test func `an adjustment has a fixed format, and needs logic version 4`() throws {
+    @Test func `an adjustment has a fixed format`() throws {
         let command = Command(
             operation: .transaction(Transaction(conditions: [], then: [.adjust(2, 1...3)])))
         let numbers: [UInt8] = [2, 1, 3].flatMap { [$0, 0, 0, 0, 0, 0, 0, 0] }
@@ -118,7 +118,7 @@ extension Operation {
         var reader = ByteReader(golden)
         #expect(try Command(from: &reader) == command && command.encoded() == golden)
         let checked = try StateMachine.validate(Bytes(golden), bounds: .everything, from: .leader)
-        #expect(checked.logicVersion == .aging)
+        #expect(checked.keysRead.count == 1)
     }
 
     @Test(arguments: UInt64(1)...6)

@@ -99,12 +99,12 @@ import Testing
         #expect(try tablet.value(key) == "b")
     }
 
-    @Test func `an append needs logic version 6, and a template`() throws {
+    @Test func `an append needs a template`() throws {
         let session = try TabletHarness().header(1).session
         var bytes = Command(operation: transaction(.append(first, value: "")), session: session)
             .encoded()
         let checked = try StateMachine.validate(Bytes(bytes), bounds: .everything)
-        #expect(checked.logicVersion == .judging)
+        #expect(checked.session == session)
         bytes[try #require(bytes.lastIndex(of: 0xFF))] = 0
         #expect(throws: CommandRefusal.malformed(.malformed("the key of an append"))) {
             try StateMachine.validate(Bytes(bytes), bounds: .everything)

@@ -1,12 +1,13 @@
 import TenonCore
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
 import Testing
 
 @testable import TenonKV
 
 /// The largest commands that a client may send are taken, applied, flushed and read back.
-@Suite("Bounds")
+@Suite("Bounds", .needs(.optimisedEngine))
 struct BoundTests {
     private static func bytes(_ count: Int, _ byte: UInt8 = 0x61) -> Bytes {
         Bytes([UInt8](repeating: byte, count: count))
@@ -132,7 +133,7 @@ struct BoundTests {
 }
 
 /// A snapshot brings records that another node wrote.
-@Suite("State from elsewhere")
+@Suite("State from elsewhere", .needs(.optimisedEngine))
 struct ForeignStateTests {
     /// A tablet with sessions, split once, as its flush recorded it.
     private func flushed() throws -> TabletHarness {

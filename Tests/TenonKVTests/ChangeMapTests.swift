@@ -1,10 +1,11 @@
 import TenonCore
 import TenonKV
 import TenonStore
+import TenonTestTraits
 import Testing
 
 /// A watch that is far behind reads its range once, and not once for each batch (Rule S11).
-@Suite struct ChangeMapTests {
+@Suite(.needs(.optimisedEngine)) struct ChangeMapTests {
     /// Returns the versions of all changes above `start`, and the steps of the store.
     private func backlog(of tablet: TabletHarness, after start: Timestamp, usesMap: Bool) throws
         -> (versions: [Timestamp], steps: Int)

@@ -116,10 +116,10 @@ struct CommandTests {
     func unknownLogicVersion() throws {
         let tablet = try TabletHarness()
         try tablet.apply(.put("a", "1"))
-        var builder = CommandBatchBuilder(logicVersion: LogicVersion.newest.next)
+        var builder = CommandBatchBuilder(clusterVersion: ClusterVersion.newest.next)
         builder.append(Bytes(Command(operation: .put("a", "2")).encoded()))
         let payload = builder.finish(base: tablet.nextVersion)
-        let stop = KVError.unknownLogicVersion(LogicVersion.newest.next, at: LogIndex(2))
+        let stop = KVError.unknownLogicVersion(ClusterVersion.newest.next, at: LogIndex(2))
         #expect(throws: stop) { try tablet.apply(payload: payload) }
         #expect(tablet.state.stopped == stop)
         #expect(try tablet.value("a") == "1")

@@ -42,8 +42,8 @@ import Testing
         #expect(tablet.state.nextExpiry == nil)
     }
 
-    @Test(arguments: [(LogicVersion.backups, 2), (.aging, 1)])
-    func `a newer value stays`(logic: LogicVersion, dueCount: Int) throws {
+    @Test(arguments: [(ClusterVersion.backups, 2), (.ttlRows, 1)])
+    func `a newer value stays`(logic: ClusterVersion, dueCount: Int) throws {
         let tablet = try TabletHarness()
         tablet.logic = logic
         try put(["a", "b"], forSeconds: 1, in: tablet)

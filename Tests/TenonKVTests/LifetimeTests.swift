@@ -154,7 +154,7 @@ import Testing
     private static let adjustment = Operation.add(Addition(key: "a", amount: 1).shared)
 
     @Test func `below logic version 7 a plain addition drops the lifetime`() throws {
-        tablet.logic = .judging
+        tablet.logic = .pagedTables
         try run(put("a", seconds: 10))
         try run(add(keeps: false, seconds: nil))
         #expect(try secondsLeft("a") == nil)
@@ -228,13 +228,13 @@ import Testing
         #expect(tablet.state.expiries.isAdopting)
         try reopen()
         #expect(tablet.state.expiries.isAdopting)
-        tablet.logic = .aging
+        tablet.logic = .ttlRows
         try tidy()
         #expect(try rowCount() == 2 && secondsLeft("a") == 20)
         #expect(!tablet.state.expiries.isAdopting)
         try reopen()
         #expect(tablet.state.expiries.isAdopting, "logic version 4 cannot store the progress")
-        tablet.logic = .combining
+        tablet.logic = .rangeTransactions
         try tidy()
         for _ in 1...2 {
             try reopen()

@@ -1,9 +1,10 @@
 import TenonCore
 import TenonKV
 import TenonStore
+import TenonTestTraits
 import Testing
 
-@Suite("State machine model")
+@Suite("State machine model", .needs(.optimisedEngine))
 struct ModelTests {
     /// Random entries against the dumb reference. `flushes` says how often (one in so many
     /// entries) the tablet is flushed, and restarted half of those times; 0 never.

@@ -43,7 +43,6 @@ struct PlainTransactionTests {
                 #expect(KeyRead.all(of: entry) == KeyRead.all(of: operation))
                 let checked = try StateMachine.validate(command, bounds: .everything, from: .leader)
                 #expect(checked.keysRead == KeyRead.all(of: operation))
-                #expect((checked.logicVersion == .aging) == part.then.contains { $0.isAdjustment })
             }
         }
     }

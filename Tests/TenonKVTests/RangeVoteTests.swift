@@ -67,14 +67,14 @@ import Testing
         #expect(try dueCount() == 1)
     }
 
-    @Test func `a prepare with a range needs logic version 5, and counts as a delete`() throws {
+    @Test func `a prepare with a range counts as a delete`() throws {
         let part = Transaction(conditions: [], then: [], else: [.deleteRange(from: "a", to: nil)])
         let prepare = Prepare(
             age: Timestamp(1), participants: TabletHarness.participants, part: part, places: [0])
         let command = Command(
             operation: .step(.prepare(prepare)), session: try TabletHarness().header(1).session)
         let checked = try StateMachine.validate(Bytes(command.encoded()), bounds: .everything)
-        #expect(checked.logicVersion == .combining)
+        #expect(checked.deletesRange)
         #expect(command.operation.mayDelete)
     }
 }

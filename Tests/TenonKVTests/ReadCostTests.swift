@@ -1,10 +1,11 @@
 import TenonCore
 import TenonKV
 import TenonStore
+import TenonTestTraits
 import Testing
 
 /// Each read has a bound for its steps, its pinned blocks and its answer (Rule S9).
-@Suite struct ReadCostTests {
+@Suite(.needs(.optimisedEngine)) struct ReadCostTests {
     private let tablet: TabletHarness
     private let limits = StoreConfiguration()
     /// A value that shrinks to 16 KiB on disk.
@@ -16,8 +17,8 @@ import Testing
         Bytes(Array("k\(10_000 + number)".utf8) + [UInt8](repeating: 0x78, count: bytes - 6))
     }
 
-    private func commit(_ steps: [Operation], logic: LogicVersion = .newest) throws {
-        var batch = CommandBatchBuilder(logicVersion: logic)
+    private func commit(_ steps: [Operation], logic: ClusterVersion = .newest) throws {
+        var batch = CommandBatchBuilder(clusterVersion: logic)
         let operation = Operation.transaction(Transaction(conditions: [], then: steps))
         batch.append(Bytes(Command(operation: operation).encoded()))
         let outcome = try tablet.apply(payload: batch.finish(base: tablet.nextVersion))
@@ -151,8 +152,8 @@ import Testing
         #expect(try backup(.rangeDeletions).flatMap(\.items).map(\.key) == keys)
     }
 
-    @Test(arguments: [LogicVersion(3), .aging])
-    func `the largest replacement of a range can be watched and backed up`(logic: LogicVersion)
+    @Test(arguments: [ClusterVersion(3), .ttlRows])
+    func `the largest replacement of a range can be watched and backed up`(logic: ClusterVersion)
         throws
     {
         let keys = (0..<128).map { key($0, bytes: Limits.keyBytesMax - 1) }
@@ -172,7 +173,7 @@ import Testing
         #expect(changes[1] == .deleteRange(from: "k", to: nil))
 
         let pages = try backup(.rangeDeletions)
-        let starts = ["a", "k"] + (logic == .aging ? [] : keys.map(\.successor))
+        let starts = ["a", "k"] + (logic == .ttlRows ? [] : keys.map(\.successor))
         let isComplete = pages.flatMap(\.items).map(\.key) == starts
         #expect(isComplete)
         guard var foreign = pages[0].position else { return }

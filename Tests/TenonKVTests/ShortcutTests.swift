@@ -26,7 +26,7 @@ import Testing
         long.state.takesShortcuts = false
         var commands = RandomCommands(seed: seed)
         for round in 1...120 {
-            var builder = CommandBatchBuilder(logicVersion: seed % 2 == 0 ? .aging : .newest)
+            var builder = CommandBatchBuilder(clusterVersion: seed % 2 == 0 ? .ttlRows : .newest)
             for command in commands.next(for: short) { builder.append(Bytes(command.encoded())) }
             let entry = Entry(
                 index: LogIndex(UInt64(round)), term: Term(1), kind: .commands,
@@ -60,7 +60,8 @@ import Testing
         return effects
     }
 
-    /// Returns the tables and the manifest, which also hold sessions, open transactions and digests.
+    /// Returns the tables and the manifest, which also hold sessions, open transactions and
+    /// digests.
     private func files(of tablet: TabletHarness) throws -> [[UInt8]] {
         let names = try tablet.disk.list("/data/tablet").sorted()
         try #require(names.count > 1)

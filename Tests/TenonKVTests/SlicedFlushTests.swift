@@ -1,11 +1,12 @@
 import TenonCore
+import TenonTestTraits
 import Testing
 
 @testable import TenonKV
 @testable import TenonStore
 
 /// Writing sessions before a flush, and taking them back, in slices (Rule S9).
-@Suite("Sliced flushes")
+@Suite("Sliced flushes", .needs(.optimisedEngine))
 struct SlicedFlushTests {
     private func put(_ key: Bytes, _ session: Session) -> Command {
         Command(operation: .put(key, "v"), session: session)

@@ -209,8 +209,8 @@ struct SplitTests {
     func unknownRules() throws {
         let tablet = try TabletHarness()
         var order = split()
-        order.logicVersion = LogicVersion.newest.next
-        #expect(throws: KVError.unknownLogicVersion(LogicVersion.newest.next, at: LogIndex(1))) {
+        order.clusterVersion = ClusterVersion.newest.next
+        #expect(throws: KVError.unknownLogicVersion(ClusterVersion.newest.next, at: LogIndex(1))) {
             try tablet.apply(payload: order.encoded(), kind: .split)
         }
         #expect(tablet.state.generation == .first)

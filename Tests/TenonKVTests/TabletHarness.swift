@@ -14,7 +14,7 @@ final class TabletHarness {
     /// Every entry applied, for replays after a restart and for other replicas.
     private(set) var log: [Entry] = []
     var term = Term(1)
-    var logic = LogicVersion.newest
+    var logic = ClusterVersion.newest
     /// Milliseconds of the wall clock that versions come from.
     var wallMilliseconds: UInt64 = 1_000_000
 
@@ -53,7 +53,7 @@ final class TabletHarness {
     /// Proposes one entry of these commands and applies it.
     @discardableResult
     func apply(_ commands: [Command]) throws -> [Outcome] {
-        var builder = CommandBatchBuilder(logicVersion: logic)
+        var builder = CommandBatchBuilder(clusterVersion: logic)
         for command in commands { builder.append(Bytes(command.encoded())) }
         return try apply(payload: builder.finish(base: nextVersion))
     }

@@ -1,10 +1,11 @@
 import TenonCore
 import TenonKV
 import TenonStore
+import TenonTestTraits
 import Testing
 
 /// The work and the memory of an apply, for entries up to all limits (Rule S9).
-@Suite struct WriteCostTests {
+@Suite(.needs(.optimisedEngine)) struct WriteCostTests {
     private static let sizes = [1, 65, 9_000, 300_000, Limits.valueBytesMax, Limits.valueBytesMax]
     private let values = sizes.map { Bytes([UInt8](repeating: 0x31, count: $0)) }
     private let keys: [Bytes] = ["a", "b", "c", "d", "e", "f"]

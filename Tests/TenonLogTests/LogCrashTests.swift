@@ -1,9 +1,10 @@
 import TenonCore
 import TenonLog
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
-@Suite struct `A log that crashes` {
+@Suite(.needs(.optimisedEngine)) struct `A log that crashes` {
     enum Crash: CaseIterable {
         case process, power, powerLosingAll
     }

@@ -1,12 +1,13 @@
 import Foundation
 import TenonCore
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
 @testable import TenonLog
 
 /// Rule L8. The cipher of all these tests traps on a repeated nonce.
-@Suite struct LogEncryptionTests {
+@Suite(.needs(.optimisedEngine)) struct LogEncryptionTests {
     private let cipher = ToyCipher()
     private let canary = Array("canary-4711".utf8)
 

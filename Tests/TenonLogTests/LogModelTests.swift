@@ -1,9 +1,10 @@
 import TenonCore
 import TenonLog
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
-@Suite struct `A log under random records` {
+@Suite(.needs(.optimisedEngine)) struct `A log under random records` {
     static let configurations = [
         smallConfiguration(),
         smallConfiguration(segmentBytes: 64 << 10, segmentsReserved: 5),

@@ -1,11 +1,12 @@
 import TenonCore
 import TenonLog
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
 /// A start reads segments a piece of 1 MiB at a time; these are of several, and batches lie across
 /// the borders.
-@Suite struct `A log of large segments` {
+@Suite(.needs(.optimisedEngine)) struct `A log of large segments` {
     private let largestBatch = 1_600 << 10
 
     private var configuration: LogConfiguration {

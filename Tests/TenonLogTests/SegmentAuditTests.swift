@@ -1,11 +1,12 @@
 import TenonCore
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
 @testable import TenonLog
 
 /// Each byte of an encrypted log counts (Rule L8).
-@Suite struct SegmentAuditTests {
+@Suite(.needs(.optimisedEngine)) struct SegmentAuditTests {
     private let keyring = ToyCipher().keyring([KeyID(1): [1]], current: KeyID(1))
     private let configuration = smallConfiguration()
     private let start: SimulatedDisk

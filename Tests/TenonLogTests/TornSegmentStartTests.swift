@@ -1,10 +1,11 @@
 import TenonCore
 import TenonLog
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
 /// One crash tears the first batch of a reused segment, and further crashes tear headers (Rule L2).
-struct TornSegmentStartTests {
+@Suite(.needs(.optimisedEngine)) struct TornSegmentStartTests {
     /// Returns the file whose header differs between the disks; nil if there is none.
     private func startedFile(_ before: SimulatedDisk, _ after: SimulatedDisk) throws -> String? {
         try after.list(directory).map { "\(directory)/\($0)" }.first { path in

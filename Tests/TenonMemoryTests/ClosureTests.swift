@@ -14,7 +14,7 @@ func withKeys(_ body: (Keyspace) async throws -> Void) async throws {
     try await withMemoryTenon(splitAt: ["m"]) { try await body($0.keyspace("default")) }
 }
 
-@Suite struct ClosureTests {
+@Suite(.serialized) struct ClosureTests {
     @Test func `writers cannot starve a closure that only reads`() async throws {
         try await withKeys { keys in
             var runs = 0
@@ -190,7 +190,7 @@ func withKeys(_ body: (Keyspace) async throws -> Void) async throws {
 
     @Test func `no keys and an empty range have an empty result`() async throws {
         try await withKeys { keys in
-            let values = try await keys.getMany([])
+            let values = try await keys.getMany([Bytes]())
             let count = try await keys.scan(from: "a", to: "a").reduce(0) { sum, _ in sum + 1 }
             let items = try await keys.transaction { try await $0.scan(from: "a", to: "a") }
             #expect(values.isEmpty && count == 0 && items.isEmpty)

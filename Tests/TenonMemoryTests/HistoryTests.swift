@@ -2,7 +2,7 @@ import TenonCore
 import TenonMemory
 import Testing
 
-@Suite struct HistoryTests {
+@Suite(.serialized) struct HistoryTests {
     @Test func `a history has all values, unless the call has a limit`() async throws {
         try await withMemoryTenon { tenon in
             let keys = tenon.keyspace("default")

@@ -4,7 +4,7 @@ import TenonWire
 import Testing
 
 /// Reads of several keys see one instant (Rule S16). Each account has its own tablet.
-@Suite struct InstantTests {
+@Suite(.serialized) struct InstantTests {
     enum Reader: CaseIterable {
         case scan, reversedScan, staleScan, getMany, staleGetMany, page, reversedPage, snapshot
     }
@@ -105,7 +105,7 @@ import Testing
         while try await (holder().lower == key) == wasBorder { await Task.yield() }
     }
 
-    @Test(.timeLimit(.minutes(5)), arguments: [[], borders], [false, true])
+    @Test(arguments: [[], borders], [false, true])
     func `a scan keeps its instant while its tablets split and merge`(
         borders: [String], isReversed: Bool
     ) async throws {

@@ -6,7 +6,7 @@ import Testing
 @testable import TenonClient
 @testable import TenonMemory
 
-@Suite struct MemoryClusterTests {
+@Suite(.serialized) struct MemoryClusterTests {
     @Test func `each cluster has its own data`() async throws {
         try await withMemoryTenon { first in
             try await first.keyspace("default").put("alice", "100")
@@ -69,7 +69,7 @@ import Testing
         }
     }
 
-    @Test func `a watch sees an expiry by real time, and continues after a step`() async throws {
+    @Test func `a watch sees an expiry while it waits, and continues after a step`() async throws {
         try await withMemoryTenon { tenon, cluster in
             let keys = tenon.keyspace("default")
             try await keys.put("soon", "1", expiresIn: .seconds(3_600))
@@ -102,13 +102,12 @@ import Testing
                     try await withMemoryTenon { tenon, cluster in
                         try await tenon.keyspace("default").put("a", "1")
                         nodes = try await cluster.inspect { Unsafely(value: $0) }.value
-                        loops.append(tenon.loop.eventLoop)
+                        loops.append(cluster.world.loop.thread)
                         throw CancellationError()
                     }
                 }
                 // The event loop can still be in the task that has answered the stop.
-                let end = ContinuousClock.now + .seconds(600)
-                while nodes != nil, ContinuousClock.now < end { await Task.yield() }
+                try await loops.last?.submit {}.get()
                 #expect(nodes == nil)
             }
             #expect(loops[0] === loops[1])
@@ -126,8 +125,8 @@ extension MemoryCluster {
     func inspect<Value: Sendable>(_ read: @escaping @Sendable (SimulatedCluster) -> Value)
         async throws -> Value
     {
-        try await transport.eventLoop.submit { [transport] in
-            read(try #require(transport.switchboard?.cluster))
+        try await world.loop.submit { [world] in
+            read(try #require(world.switchboard?.cluster))
         }.get()
     }
 }

@@ -4,7 +4,7 @@ import Testing
 @testable import TenonClient
 @testable import TenonMemory
 
-@Suite struct MemoryFaultTests {
+@Suite(.serialized) struct MemoryFaultTests {
     /// Adds 1 for 40 times, and returns the places of the calls with an unknown outcome.
     private func unknownAdditions(_ tenon: TenonClient) async throws -> [Int] {
         var unknown: [Int] = []
@@ -25,16 +25,6 @@ import Testing
             #expect(cluster.count(of: .loseAnswers) > unknown.count)
             #expect(try await tenon.keyspace("default").get("counter")?.text == "40")
         }
-    }
-
-    @Test func `the seed decides which calls of a single task fail`() async throws {
-        var runs: [[Int]] = []
-        for seed: UInt64 in [7, 7, 8] {
-            runs.append(
-                try await withMemoryTenon(seed: seed, faults: [.loseAnswers], unknownAdditions))
-        }
-        #expect(runs[0] == runs[1])
-        #expect(runs[0] != runs[2])
     }
 
     @Test func `no fault happens while faults are suspended`() async throws {

@@ -2,7 +2,7 @@ import TenonCore
 import TenonMemory
 import Testing
 
-@Suite struct QueueTests {
+@Suite(.serialized) struct QueueTests {
     struct Broken: Error {}
 
     let queue = TenonQueue<Int>("jobs", attemptsMax: 2, retryPause: .zero)

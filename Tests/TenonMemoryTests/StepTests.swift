@@ -3,7 +3,7 @@ import TenonMemory
 import Testing
 
 /// The meaning of steps. The keys "a" and "b" share a tablet, and "z" lies in another one.
-@Suite struct StepTests {
+@Suite(.serialized) struct StepTests {
     private func texts(_ names: [String], in keys: Keyspace) async throws -> [String?] {
         try await keys.getMany(names).map { $0?.text }
     }

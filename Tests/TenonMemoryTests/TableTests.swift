@@ -2,7 +2,7 @@ import TenonCore
 import TenonMemory
 import Testing
 
-@Suite struct TableTests {
+@Suite(.serialized) struct TableTests {
     struct Card: Codable, Equatable {
         var id: Int
         var owner: String

@@ -3,7 +3,7 @@ import TenonMemory
 import Testing
 
 /// An older program changes a record that a newer one has written.
-@Suite struct UnknownFieldTests {
+@Suite(.serialized) struct UnknownFieldTests {
     struct Part: Codable, Hashable { var name: String }
 
     struct Card: Codable {

@@ -1,15 +1,17 @@
 import TenonCore
 import TenonDirectory
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonDataDirectory
+@testable import TenonNodeSettings
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 
 /// The migration of one folder from format 1 (Rule U2).
-@Suite struct FolderMigrationTests {
+@Suite(.needs(.optimisedEngine)) struct FolderMigrationTests {
     private let disk = SimulatedDisk(seed: 1)
     private var configuration = NodeConfiguration(
         name: "n1", members: ClusterMember.ranked((1...3).map { ("n\($0)", "127.0.0.1:1920\($0)") })
@@ -18,6 +20,7 @@ import Testing
     private var copy: Directory
 
     init() throws {
+        configuration.mayMigrate = true
         identity = FolderIdentity(
             name: "n1", node: NodeID(1), folder: FolderID(high: 1, low: 2), nonce: 3,
             memberListDigest: configuration.memberListDigest)
@@ -32,9 +35,9 @@ import Testing
         try OldFolder.write(identity, copy, to: disk)
     }
 
-    private func open(_ disk: SimulatedDisk) throws(FolderError) -> NodeFolder {
+    private func open(_ disk: SimulatedDisk) throws(FolderError) -> DataDirectory {
         var generator = SeededGenerator(seed: 1)
-        return try NodeFolder.open(
+        return try DataDirectory.open(
             fileSystem: disk, directory: OldFolder.path, configuration: configuration,
             generator: &generator)
     }
@@ -67,7 +70,8 @@ import Testing
         return disks
     }
 
-    /// Whether the folder is whole after each crash, and after each further crash of the next start.
+    /// Whether the folder is whole after each crash, and after each further crash of the next
+    /// start.
     private func survivesCrashes() throws -> Bool {
         var draws = SeededGenerator(seed: 1)
         let disks = crashes(of: disk, &draws)
@@ -115,6 +119,11 @@ import Testing
         #expect(paths.map(disk.contents) == before)
     }
 
+    @Test mutating func `a start without the flag leaves the old format`() {
+        configuration.mayMigrate = false
+        expectRefusal("--migrate")
+    }
+
     @Test mutating func `a start with wrong settings leaves the old format`() {
         configuration.tabletCount = 2
         expectRefusal("another --cluster list")
@@ -123,9 +132,9 @@ import Testing
     }
 
     @Test mutating func `a folder that waits for a recovery is left to the old program`() throws {
-        try disk.replace(NodeFolder.recoveryPlanName, in: OldFolder.path, with: [1])
+        try disk.replace(DataDirectory.recoveryPlanName, in: OldFolder.path, with: [1])
         expectRefusal("with the old program")
-        try disk.remove("\(OldFolder.path)/\(NodeFolder.recoveryPlanName)")
+        try disk.remove("\(OldFolder.path)/\(DataDirectory.recoveryPlanName)")
         identity.fencedBy = Epoch(3)
         try OldFolder.write(identity, copy, to: disk)
         expectRefusal("with the old program")

@@ -1,12 +1,13 @@
 import TenonCore
 import TenonKV
+import TenonNodeLoop
+import TenonNodeSettings
 import TenonRaft
 import TenonSimulator
 import TenonWire
 import Testing
 
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 
 /// A cluster continues from folders of format 1 as after any other crash of all nodes (Rule U2).
@@ -17,7 +18,7 @@ import Testing
         var options = ClusterOptions(seed: 1)
         options.spareCount = 2
         cluster = SimulatedCluster(options)
-        for host in cluster.hosts { host.adjust = { $0.logicVersions = .first ... .first } }
+        for host in cluster.hosts { host.adjust = { $0.clusterVersions = .first ... .first } }
         try #require(cluster.form())
     }
 
@@ -30,9 +31,10 @@ import Testing
             cluster.cutPower(number)
             try OldFolder.write(identity, copy, to: host.disk)
         }
-        for host in cluster.hosts { host.adjust = { _ in } }
+        for host in cluster.hosts { host.adjust = { $0.mayMigrate = true } }
         cluster.heal()
         for number in nodes { try #require(cluster.start(number)) }
+        try #require(cluster.awaitLeaders())
     }
 
     @Test func `versions and sessions stay, and a late replica drops its uncommitted entry`() throws

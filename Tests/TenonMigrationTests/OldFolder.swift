@@ -2,8 +2,8 @@ import TenonCore
 import TenonSimulator
 import TenonWire
 
+@testable import TenonDataDirectory
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 
 /// Writes the files that differ in release 0.1. `Tests/Golden/0.1` has the real program's folders.

@@ -1,10 +1,11 @@
 import TenonCore
+import TenonNodeLoop
 import TenonSimulator
+@testable import TenonWaiting
 import TenonWire
 import Testing
 
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonRequestGate
 
 @Suite struct AccessOrderTests {

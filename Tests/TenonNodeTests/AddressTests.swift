@@ -1,16 +1,19 @@
 import TenonCore
+import TenonDataDirectory
+import TenonNodeLoop
 import TenonRecovery
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonNodeSettings
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonPeers
 @testable import TenonReplica
 
 /// An address is not an identity (Rules I1, I2).
-struct AddressTests {
+@Suite(.needs(.optimisedEngine)) struct AddressTests {
     private let cluster: SimulatedCluster
 
     /// Starts three founders and a node that joins.
@@ -197,13 +200,6 @@ struct AddressTests {
         cluster.run(for: .seconds(1))
         #expect(node.cluster.addresses.address(of: NodeID(2)) == "10.0.0.2:7501")
         #expect(node.cluster.addresses.confirmedAddress(of: NodeID(2)) == nil)
-    }
-
-    @Test func `a hello names no address before the upgrade is finished`() throws {
-        let node = try #require(cluster.host(1).node)
-        node.peers.identity.logicVersion = .first
-        let hello = node.hello(to: NodeID(9), stream: .consensus)
-        #expect(hello.address.isEmpty && hello.unlistedIn == .zero)
     }
 
     @Test func `a new disk joins under the old name and address, but only if invited`() throws {

@@ -1,4 +1,5 @@
 import TenonCore
+@testable import TenonWaiting
 import TenonWire
 import Testing
 

@@ -1,8 +1,9 @@
 import TenonCore
 import Testing
 
+@testable import TenonNodeLoop
+@testable import TenonPeerWire
 @testable import TenonNode
-@testable import TenonNodeBase
 
 /// The clocks of a few nodes that ask each other, under a monotonic time of their own.
 private struct ClockGroup {

@@ -1,16 +1,19 @@
 import TenonCore
+import TenonNodeLoop
 import TenonRaft
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonDataDirectory
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
+@testable import TenonReplicaHost
 @testable import TenonSimulator
 
 /// A node that was away gets the entries that it has missed, from the disk (Rule C17).
-struct ArchiveTests {
+@Suite(.needs(.optimisedEngine)) struct ArchiveTests {
     /// A cluster with 400 kB of data, of which a follower has missed the last writes.
     private struct Stage {
         let cluster: SimulatedCluster
@@ -48,7 +51,7 @@ struct ArchiveTests {
         /// Returns the paths of the archive's files on a node.
         func files(on node: Int) -> [String] {
             let (disk, parent) = (
-                cluster.host(node).disk, NodeFolder.snapshots(in: SimulatedHost.directory)
+                cluster.host(node).disk, DataDirectory.snapshots(in: SimulatedHost.directory)
             )
             return ((try? disk.list(parent)) ?? []).filter { $0.hasPrefix("archive") }
                 .flatMap { name in
@@ -85,7 +88,7 @@ struct ArchiveTests {
         #expect(!stage.files(on: stage.leader).isEmpty)
         #expect(stage.showsCanary(on: stage.leader) == !isEncrypted)
         #expect(try stage.finish() == 0)
-        let sent = stage.cluster.host(stage.leader).node?.snapshots.catchUps.sentBytes ?? 0
+        let sent = stage.cluster.host(stage.leader).node?.host.snapshots.catchUps.sentBytes ?? 0
         #expect((40_000...90_000).contains(sent))
         stage.cluster.run(for: .seconds(15))
         #expect((1...3).flatMap(stage.files).isEmpty)
@@ -126,7 +129,7 @@ struct ArchiveTests {
     @Test func `a catch-up outlasts a broken link`() throws {
         let stage = try Stage(missing: 80)
         stage.cluster.start(stage.absent)
-        let sender = try #require(stage.cluster.host(stage.leader).node).snapshots.catchUps
+        let sender = try #require(stage.cluster.host(stage.leader).node).host.snapshots.catchUps
         try #require(
             stage.cluster.run(within: .seconds(5), every: .microseconds(50)) {
                 sender.sentBytes > 0
@@ -152,7 +155,7 @@ struct ArchiveTests {
         stage.cluster.client.start(
             .direct(.key(.enable(.aes256GCM))), tablet: .directory, within: .seconds(5)
         ) { _ in }
-        let archive = node.snapshots.archive
+        let archive = node.host.snapshots.archive
         let hasNewKey = stage.cluster.run(within: .seconds(10)) { archive.currentFolder == nil }
         try #require(hasNewKey)
         let tablet = try #require(node.tablets.peek(TabletID(2)))

@@ -1,11 +1,13 @@
 import TenonCore
 import TenonDirectory
+import TenonNodeLoop
 import TenonSimulator
 import TenonWire
 import Testing
 
+@testable import TenonControl
+@testable import TenonNodeSettings
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonRequestGate
 
 /// The events that nodes pass on for the audit log. Until a test calls `recordEvents`, the log is
@@ -137,7 +139,9 @@ import Testing
                 $0.verb == "node drain" && $0.principal == "admin"
             })
         #expect(
-            cluster.hosts.allSatisfy { $0.node?.control.controller.state.events.isEmpty == true })
+            cluster.hosts.allSatisfy {
+                $0.node?.control.replica.controller.state.events.isEmpty == true
+            })
     }
 
     @Test func `an idle node writes a record each minute`() {

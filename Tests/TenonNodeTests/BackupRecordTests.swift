@@ -66,11 +66,11 @@ import Testing
     @Test mutating func `the directory keeps the check of each backup`() throws {
         let other = BackupRecord(name: "a", agent: "second", run: 2, interval: .seconds(2))
         #expect(cluster.direct(.backup(.begin(other))) == nil)
-        #expect(RequestBody.direct(.backup(.progress(record))).logicVersion == .backups)
+        #expect(RequestBody.direct(.backup(.progress(record))).clusterVersion <= .oldestLive)
         record.check = BackupCheck(at: Timestamp(7), damage: "data/1 is missing")
         for order in [BackupOrder.begin(record), .progress(record)] {
             #expect(try BackupOrder(decoding: order.encoded()) == order)
-            #expect(RequestBody.direct(.backup(order)).logicVersion == .safeDefaults)
+            #expect(RequestBody.direct(.backup(order)).clusterVersion == .safeDefaults)
             #expect(cluster.direct(.backup(order)) == nil)
         }
         cluster.run(for: .seconds(1))

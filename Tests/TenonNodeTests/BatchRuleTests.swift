@@ -1,7 +1,9 @@
 import TenonCore
 import TenonDispatch
 import TenonLog
+import TenonNodeSettings
 import TenonStore
+import TenonWaiting
 import TenonWire
 import Testing
 

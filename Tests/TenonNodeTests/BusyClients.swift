@@ -1,6 +1,7 @@
 import TenonCore
 import TenonDirectory
 import TenonNode
+import TenonNodeLoop
 import TenonSimulator
 import TenonWire
 

@@ -7,6 +7,7 @@ import Testing
 
 @testable import TenonNode
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// The receiver of a merge that does not finish.
 @Suite struct CancelledMergeTests {
@@ -24,7 +25,7 @@ import Testing
         try stage.orderMerge()
         try stage.wait("the copy begins", every: .zero) { hasCopy }
         for host in stage.cluster.hosts {
-            host.node?.merges.receivers[MergeStage.receiver]?.giveUp(.interrupted)
+            host.node?.host.merges.receivers[MergeStage.receiver]?.giveUp(.interrupted)
         }
         try stage.wait("the copy vanishes") { !hasCopy }
         #expect(stage.tablets.count == 2)
@@ -41,7 +42,7 @@ import Testing
             }
             var output = TabletOutput()
             replica.quarantine("its disk has failed", into: &output)
-            node.visits.take(output, of: replica)
+            node.host.outputs.pass(output, of: replica)
         }
         let steps = (["n", "y"] as [Bytes]).map {
             Operation.put(key: $0, value: "1", condition: .none)

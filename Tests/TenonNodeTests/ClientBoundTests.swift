@@ -4,11 +4,12 @@ import TenonLog
 import TenonNode
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 /// Clients that go to the bounds of the protocol, or beyond them.
-@Suite struct ClientBoundTests {
+@Suite(.needs(.optimisedEngine)) struct ClientBoundTests {
     @Test func `keys of the greatest length are scanned page by page`() throws {
         var options = ClusterOptions(seed: 1)
         options.log.segmentBytes = 1 << 20
@@ -67,14 +68,17 @@ import Testing
         #expect(refusal.reason == .tooLarge)
     }
 
-    @Test func `what a client sends behind a refused hello is not carried out`() throws {
+    @Test(arguments: [false, true])
+    func `what a client sends behind a refused hello is not carried out`(isTooOld: Bool) throws {
         let cluster = SimulatedCluster(ClusterOptions(seed: 2))
         #expect(cluster.form())
         let leader = try #require(cluster.leader())
         let node = try #require(cluster.host(leader).node)
         // Both arrive in one turn, before the connection is closed.
         let connection = ConnectionID(1_000_000)
-        let hello = ClientHello(cluster: ClusterID(high: 6, low: 6), epoch: .first)
+        var hello = ClientHello(
+            cluster: isTooOld ? .none : ClusterID(high: 6, low: 6), epoch: .first)
+        hello.followsMerges = !isTooOld
         node.clientOpened(connection, hello: hello, as: .insecure, now: cluster.now)
         let header = RequestHeader(
             epoch: .first, timeoutMilliseconds: 1_000, tablet: InitialDirectory.firstTablet,

@@ -1,11 +1,12 @@
 import TenonCore
 import TenonNode
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
 /// Clusters whose wall clocks are wrong (Rule S2).
-@Suite("Clocks of a cluster")
+@Suite("Clocks of a cluster", .needs(.optimisedEngine))
 struct ClockTests {
     private static let hour: Int64 = 3_600_000
     private static let decade: Int64 = 315_360_000_000

@@ -1,5 +1,8 @@
 import TenonCore
 import TenonKV
+import TenonNodeLoop
+import TenonNodeSettings
+import TenonPeerWire
 import TenonRaft
 import TenonSimulator
 import TenonStore
@@ -7,8 +10,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// Nodes that join and leave, replicas that move, keyspaces that come and go.
 struct ClusterChanges {
@@ -272,16 +275,16 @@ struct ClusterChanges {
         let node = try #require(cluster.host(3).node)
         let id = TabletID(2)
         var record = try #require(node.tablets.prepare(id)).record
-        node.replicas.remove(id, ReplicaID(9), provedBy: .last, now: cluster.now)
+        node.host.replicas.remove(id, ReplicaID(9), provedBy: .last, now: cluster.now)
         #expect(node.tablets.prepare(id) == nil)
         #expect(
             comes(cluster) {
                 [TabletID.directory, TabletID(2)].allSatisfy {
-                    !node.replicas.inventory.isRemoving($0)
+                    !node.host.replicas.inventory.isRemoving($0)
                 }
             })
         record.replica = ReplicaID(12)
-        node.replicas.create(record, provedBy: .none, now: cluster.now)
+        node.host.replicas.create(record, provedBy: .none, now: cluster.now)
         #expect(comes(cluster) { node.tablets.prepare(id)?.replica == ReplicaID(12) })
         #expect(node.tablets.all.count { $0.id == id } == 1)
     }
@@ -290,12 +293,12 @@ struct ClusterChanges {
         let cluster = formed(3, spares: 0)
         let node = try #require(cluster.host(3).node)
         for id in [TabletID.directory, TabletID(2)] {
-            node.replicas.remove(id, ReplicaID(3), provedBy: .last, now: cluster.now)
+            node.host.replicas.remove(id, ReplicaID(3), provedBy: .last, now: cluster.now)
         }
         #expect(
             comes(cluster) {
                 [TabletID.directory, TabletID(2)].allSatisfy {
-                    !node.replicas.inventory.isRemoving($0)
+                    !node.host.replicas.inventory.isRemoving($0)
                 }
             })
         cluster.cutPower(3)
@@ -366,7 +369,7 @@ struct ClusterChanges {
         #expect(comes(cluster) { cluster.directory?.node(named: "n1") == nil })
         let node = try #require(cluster.host(4).node)
         let living = try #require(node.tablets.prepare(TabletID(2))).replica
-        node.replicas.remove(
+        node.host.replicas.remove(
             TabletID(2), ReplicaID(living.rawValue - 1), provedBy: .last, now: cluster.now)
         cluster.run(for: .seconds(1))
         cluster.cutPower(4)
@@ -397,7 +400,7 @@ struct ClusterChanges {
         #expect(voters(of: TabletID(2), cluster).count == 3)
         let replica = try #require(cluster.host(victim).node?.tablets.prepare(TabletID(2))).replica
         #expect(members.contains(Member(replica: replica, node: NodeID(UInt32(victim)))))
-        #expect(node.members.targets.isEmpty, "it would be in the way of splits")
+        #expect(node.host.members.targets.isEmpty, "it would be in the way of splits")
     }
 
     @Test func `a follower drops a target, and does not follow it as a later leader`() throws {
@@ -410,7 +413,7 @@ struct ClusterChanges {
             .setMembers(TabletID(2), target: own, learners: [], .majority), from: node.id,
             now: cluster.now)
         cluster.run(for: .milliseconds(300))
-        let targets = node.members.targets.count
+        let targets = node.host.members.targets.count
         #expect(targets == 0)
         _ = cluster.call(.transferLeadership(to: node.id))
         cluster.run(for: .milliseconds(300))

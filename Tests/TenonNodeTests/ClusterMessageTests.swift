@@ -5,8 +5,8 @@ import TenonRaft
 import TenonWire
 import Testing
 
+@testable import TenonPeerWire
 @testable import TenonNode
-@testable import TenonNodeBase
 
 /// What nodes say of the cluster itself, and what the log keeps of replicas.
 @Suite struct ClusterMessages {
@@ -39,7 +39,7 @@ import Testing
             QuotaUse(
                 demands: [.init(keyspace: KeyspaceID(3), rate: 4)],
                 sizes: [.init(tablet: TabletID(2), generation: Generation(4), bytes: 5)])),
-        .mergeBan(MergeBan(keyspace: KeyspaceID(3), lasts: .seconds(600))),
+        .mergeBan,
         .comparison(.init(tablet: TabletID(4), ticket: 9, isAnswer: true, finding: .incomplete)),
         .requestSplit(
             SplitRequest(

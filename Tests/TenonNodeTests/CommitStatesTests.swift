@@ -2,8 +2,8 @@ import TenonCore
 import TenonKV
 import Testing
 
+@testable import TenonPeerWire
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 
 /// Walks through all states of one transaction over three tablets (Rule S10).
@@ -11,8 +11,6 @@ import Testing
 /// The leaders' ``VoteExchange`` decides each step. Any message may be lost, or arrive late or
 /// twice. Each step has a leader that has seen its vote, or a new one that knows only the log.
 @Suite struct CommitStatesTests {
-    private var logic = LogicVersion.newest
-
     /// The part of a tablet in the transaction, as its log has it.
     private enum Stage: Hashable {
         case unasked, open, declined, aborted, committed, forgotten
@@ -59,9 +57,9 @@ import Testing
             case .unasked, .forgotten: []
             }
         let tablet = Self.tablets[place]
-        var old = VoteExchange(tablet: tablet, logic: logic, now: .zero)
+        var old = VoteExchange(tablet: tablet, now: .zero)
         for event in events { old.note(event, now: .zero) }
-        let new = VoteExchange(tablet: tablet, logic: logic, standing: events.suffix(1), now: .zero)
+        let new = VoteExchange(tablet: tablet, standing: events.suffix(1), now: .zero)
         return [old, new].map { run($0, place, in: stage, given: messages) }
     }
 
@@ -131,11 +129,7 @@ import Testing
         return moves
     }
 
-    @Test(arguments: [LogicVersion.combining, .newest])
-    mutating func `there is one outcome, and the leaders reach it without the client`(
-        logic: LogicVersion
-    ) {
-        self.logic = logic
+    @Test func `there is one outcome, and the leaders reach it without the client`() {
         var (seen, unvisited): (Set<State>, [State]) = ([], [[.unasked, .unasked, .unasked]])
         while let state = unvisited.popLast() {
             guard seen.insert(state).inserted else { continue }

@@ -1,10 +1,11 @@
 import TenonCore
 import TenonDirectory
+import TenonNodeLoop
+import TenonNodeSettings
 import TenonWire
 import Testing
 
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 @testable import TenonSimulator
 @testable import TenonStore

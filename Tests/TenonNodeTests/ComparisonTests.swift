@@ -1,8 +1,10 @@
 import TenonCore
 import TenonKV
 import TenonLog
+import TenonNodeSettings
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -10,7 +12,7 @@ import Testing
 @testable import TenonReplica
 
 /// The scheduled comparison of replicas (Rule S5).
-@Suite struct ComparisonTests {
+@Suite(.needs(.optimisedEngine)) struct ComparisonTests {
     private let tablet = TabletID(2)
 
     private func formed(tablets: Int = 1, every interval: TimeSpan? = .seconds(7)) throws

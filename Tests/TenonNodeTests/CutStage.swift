@@ -1,11 +1,11 @@
 import TenonCore
 import TenonDispatch
+import TenonNodeLoop
 import TenonSimulator
 import TenonWire
 import Testing
 
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 
 /// A cluster of three tablets with a leader on each node, for the tests of Rule S16.
@@ -38,7 +38,7 @@ struct CutStage {
         let isReady = cluster.run(within: .seconds(30), every: .milliseconds(100)) {
             let leaders = Self.keys.compactMap { cluster.leader(of: cluster.tablet(holding: $0)) }
             return Set(leaders).count == 3
-                && cluster.hosts.allSatisfy { $0.node?.cluster.logicInForce == .newest }
+                && cluster.hosts.allSatisfy { $0.node?.cluster.versionInForce == .newest }
         }
         try #require(isReady)
         for key in Self.keys { try #require(cluster.put(key, "old") != nil) }

@@ -1,6 +1,7 @@
 import TenonCore
 import TenonDispatch
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -10,7 +11,7 @@ import Testing
 /// The probes, checks and pauses of reads over tablets, in a cluster (Rule S16).
 ///
 /// The scenario `instants` adds splits, merges, skewed clocks and failures.
-@Suite struct CutTests {
+@Suite(.needs(.optimisedEngine)) struct CutTests {
     private let stage: CutStage
     private let key = CutStage.keys[0]
     private let pause = CutRequest.Pause(search: 1, number: 0, milliseconds: 300)

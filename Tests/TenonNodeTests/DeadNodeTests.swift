@@ -1,14 +1,18 @@
 import TenonCore
+import TenonNodeLoop
+import TenonNodeSettings
+import TenonReplica
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonControl
 @testable import TenonDirectory
 @testable import TenonNode
-@testable import TenonNodeBase
 
 /// Simulated nodes replace lost copies by themselves (Rules R1 to R5).
-struct DeadNodeTests {
+@Suite(.needs(.optimisedEngine)) struct DeadNodeTests {
     /// A cluster whose default keyspace has three copies, and which repairs after two seconds.
     private struct Stage {
         let cluster: SimulatedCluster
@@ -241,7 +245,7 @@ struct DeadNodeTests {
         let node = try #require(stage.voters().first { $0 != leader })
         let id = NodeID(UInt32(node))
         // A copy of the controller gets records and reports that lack the node's voters.
-        var controller = try #require(stage.cluster.host(leader).node).control.controller
+        var controller = try #require(stage.cluster.host(leader).node).control.replica.controller
         var record = try #require(controller.state.directory.node(id))
         record.state = .leaving
         var writer = ByteWriter()

@@ -1,14 +1,17 @@
 import TenonCore
+import TenonNodeLoop
+import TenonPeerWire
 import TenonRaft
 import TenonSimulator
 import TenonWire
 import Testing
 
+@testable import TenonControl
 @testable import TenonDirectory
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonPeers
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// Replicas go when it is proved that they are no members, and not before.
 @Suite struct Departures {
@@ -52,7 +55,7 @@ import Testing
         let request = RaftMessage(
             tablet: Departures.id, from: replica, to: tablet.replica, epoch: .first, term: term,
             body: .preVoteRequest(last: LogPosition(index: LogIndex(1), term: term)))
-        node.router.step(request, from: NodeID(UInt32(sender)), now: cluster.now)
+        node.visits.step(request, from: NodeID(UInt32(sender)), now: cluster.now)
         cluster.run(for: .seconds(1))
     }
 
@@ -91,10 +94,10 @@ import Testing
         var record = voter.record
         record.replica = ReplicaID(9)
         for older in [Generation.none, Generation(newest.rawValue - 1)] {
-            node.replicas.create(record, provedBy: older, now: cluster.now)
+            node.host.replicas.create(record, provedBy: older, now: cluster.now)
             #expect(node.tablets.prepare(Departures.id)?.replica == voter.replica)
         }
-        node.replicas.create(record, provedBy: newest.next, now: cluster.now)
+        node.host.replicas.create(record, provedBy: newest.next, now: cluster.now)
         #expect(node.tablets.prepare(Departures.id) == nil)
     }
 
@@ -140,7 +143,7 @@ import Testing
             node.router.handle(
                 .removeReplica(Departures.id, record.replica, provedBy: configuration),
                 from: NodeID(1), now: cluster.now)
-            return node.replicas.inventory.isUsedUp(record)
+            return node.host.replicas.inventory.isUsedUp(record)
         }
         #expect(leavesTombstone(3, provedBy: .first))
         #expect(!leavesTombstone(4, provedBy: .first))
@@ -158,9 +161,10 @@ import Testing
         let tablets = node.tablets.all.map(\.id)
         for id in tablets {
             let replica = try #require(node.tablets.prepare(id)).replica
-            node.replicas.remove(id, replica, provedBy: .last, now: cluster.now)
+            node.host.replicas.remove(id, replica, provedBy: .last, now: cluster.now)
         }
-        #expect(comes(cluster) { !tablets.contains { node.replicas.inventory.isRemoving($0) } })
+        #expect(
+            comes(cluster) { !tablets.contains { node.host.replicas.inventory.isRemoving($0) } })
         cluster.crash(3)
         #expect(cluster.start(3))
         #expect(cluster.host(3).node?.isFormed == true)
@@ -174,7 +178,7 @@ import Testing
         let aside = "\(SimulatedHost.directory)/cell-0/tablets/\(Departures.id)-\(replica).damaged"
         try disk.createDirectory(aside)
         for other in 1...2 { cluster.crash(other) }
-        node.replicas.remove(Departures.id, replica, provedBy: .last, now: cluster.now)
+        node.host.replicas.remove(Departures.id, replica, provedBy: .last, now: cluster.now)
         #expect(comes(cluster) { (try? disk.exists(aside)) == false })
         // A crash can come before the deletion.
         cluster.crash(3)
@@ -188,7 +192,8 @@ import Testing
         let cluster = try renewed(seed: 13)
         let leader = try #require(cluster.leader(of: .directory))
         let node = try #require(cluster.host(leader).node)
-        let known = try #require(node.control.controller.state.tablet(Departures.id)).configuration
+        let known = try #require(node.control.replica.controller.state.tablet(Departures.id))
+            .configuration
         /// What the node says to itself: replica 1 was a member once.
         func answers(to newest: Generation) -> Bool {
             node.router.handle(
@@ -212,7 +217,7 @@ import Testing
             let node = try #require(cluster.host(number).node)
             node.router.handle(
                 .replicaRemoved(Departures.id, ReplicaID(9)), from: NodeID(2), now: cluster.now)
-            #expect(node.control.controller.removed.isEmpty == (number != leader))
+            #expect(node.control.replica.controller.removed.isEmpty == (number != leader))
         }
     }
 
@@ -229,7 +234,7 @@ import Testing
         var record = led.record
         record.replica = ReplicaID(9)
         record.membership = before
-        node.replicas.create(record, provedBy: .none, now: cluster.now)
+        node.host.replicas.create(record, provedBy: .none, now: cluster.now)
         #expect(comes(cluster) { node.tablets.prepare(Departures.id) != nil })
         let givenUp = try Membership(
             incoming: before.incoming, learners: [Member(replica: ReplicaID(9), node: NodeID(4))],
@@ -237,7 +242,7 @@ import Testing
         let entry = Entry(
             index: LogIndex(1), term: led.raft.term, kind: .configuration,
             payload: givenUp.encoded())
-        node.router.step(
+        node.visits.step(
             RaftMessage(
                 tablet: Departures.id, from: led.replica, to: ReplicaID(9), epoch: .first,
                 term: led.raft.term,

@@ -2,14 +2,16 @@ import TenonCore
 import TenonLog
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonControl
+@testable import TenonDataDirectory
 @testable import TenonNode
-@testable import TenonNodeBase
 
 /// The keys of backups, and the destruction of a keyspace (Rules K3, K4).
-@Suite struct DestructionTests {
+@Suite(.needs(.optimisedEngine)) struct DestructionTests {
     /// Returns the parts of a copied disk with data of `default` that `keys` open.
     private static func opened(
         _ copy: SimulatedDisk, by keys: [KeyRecord], _ bank: EncryptedCluster
@@ -18,9 +20,9 @@ import Testing
     {
         let (disk, options) = (copy.copy(seed: 1), bank.cluster.options)
         let keyring = bank.cluster.keyService.keyring(keys, current: .plain)
-        let tablets = NodeFolder.tablets(in: SimulatedHost.directory)
+        let tablets = DataDirectory.tablets(in: SimulatedHost.directory)
         let log = try? Log.open(
-            fileSystem: disk, directory: NodeFolder.logDirectory(in: SimulatedHost.directory),
+            fileSystem: disk, directory: DataDirectory.logDirectory(in: SimulatedHost.directory),
             configuration: options.log, keyring: keyring)
         let stores = try disk.list(tablets).filter { name in
             let store = try? Store.open(
@@ -108,12 +110,12 @@ import Testing
     @Test func `an export needs its order, and ends the warning`() throws {
         let bank = try EncryptedCluster(nodes: 1)
         let keys = try #require(try bank.keys(.forBackup))
-        #expect(bank.cluster.host(1).node?.keys.warnings.first?.kind == .backupKey)
+        #expect(bank.cluster.host(1).node?.control.keys.warnings.first?.kind == .backupKey)
         #expect(try bank.keys(.list)?.map(\.hasMaterial) == [false, false])
         #expect(try bank.keys(.export) == nil)
         try bank.direct(.key(.export))
         #expect(try bank.keys(.export)?.map(\.material) == keys.map(\.material))
-        #expect(bank.cluster.host(1).node?.keys.warnings == [])
+        #expect(bank.cluster.host(1).node?.control.keys.warnings == [])
         bank.cluster.run(for: .seconds(61))
         #expect(try bank.keys(.export) == nil)
     }

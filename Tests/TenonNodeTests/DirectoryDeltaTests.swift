@@ -1,17 +1,21 @@
 import TenonCore
 import TenonDirectory
 import TenonLog
+import TenonPeerWire
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonControl
+@testable import TenonNodeLoop
+@testable import TenonNodeSettings
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 @testable import TenonSimulator
 
 /// The work of nodes for changes of the directory (Rule D4), and orders that come at the same time.
-@Suite struct DirectoryDeltaTests {
+@Suite(.needs(.optimisedEngine)) struct DirectoryDeltaTests {
     /// Returns a cluster whose directory has no more changes to make.
     private func settled(tablets: Int = 1) throws -> SimulatedCluster {
         var options = ClusterOptions(seed: 1)
@@ -80,7 +84,7 @@ import Testing
         var forged = try view(cluster, other).directory
         forged.tablets.removeLast()
         forged.version = forged.version.next
-        cluster.host(other).node?.directory.adopt(forged)
+        cluster.host(other).node?.control.directory.adopt(forged)
         #expect(try view(cluster, other).directory.tablets.count == 4)
         cluster.run(for: .milliseconds(50))
         #expect(cluster.direct(retain(hours: 1)) == nil)
@@ -180,7 +184,7 @@ import Testing
             cluster.direct(.moveReplica(.directory, from: "n\(spare)", to: "n\(own)")) == nil)
         let isRead = cluster.run(within: .seconds(10), every: .milliseconds(50)) {
             guard let replica = node.tablets.peek(.directory) else { return false }
-            return replica.lastWrite > .zero && node.directory.isRead(replica)
+            return replica.status.lastWrite > .zero && node.control.replica.isRead(replica)
         }
         #expect(isRead)
     }

@@ -1,11 +1,14 @@
 import TenonCore
 import TenonLog
+import TenonNodeLoop
+import TenonPeers
 import TenonSimulator
 import TenonWire
 import Testing
 
+@testable import TenonControl
+@testable import TenonPeerWire
 @testable import TenonNode
-@testable import TenonNodeBase
 
 /// Copies of the directory that are longer than one piece.
 @Suite struct `Pieces of the directory` {
@@ -36,7 +39,7 @@ import Testing
                 cluster.directory?.version ?? .zero > .zero
             })
         let copy = try longCopy(cluster, tablets: 600)
-        cluster.host(1).node?.directory.adopt(copy)
+        cluster.host(1).node?.control.directory.adopt(copy)
         cluster.host(1).node?.peers.tell(.haveDirectory(copy.version), to: NodeID(2))
         cluster.run(for: .seconds(2))
         let other = try #require(cluster.host(2).node, "\(cluster.host(2).endReason ?? "")")

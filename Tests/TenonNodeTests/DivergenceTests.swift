@@ -1,5 +1,6 @@
 import TenonCore
 import TenonLog
+import TenonNodeLoop
 import TenonSimulator
 import TenonStore
 import TenonWire
@@ -7,8 +8,8 @@ import Testing
 
 @testable import TenonKV
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// Replicas that differ from the others of their tablet (Rule S5).
 @Suite struct `Replicas that differ` {
@@ -61,7 +62,7 @@ import Testing
         let node = try #require(cluster.host(victim).node)
         let own = try #require(node.tablets.prepare(Self.tablet))
         cluster.isolate(victim)
-        node.comparisons.diverged(own, at: own.machine.appliedIndex, .rebuild)
+        node.host.comparisons.diverged(own, at: own.machine.appliedIndex, .rebuild)
         cluster.run(for: .milliseconds(100))
         cluster.crash(victim)
         cluster.start(victim)
@@ -81,7 +82,7 @@ import Testing
         for number in 1...3 {
             let node = try #require(cluster.host(number).node)
             let own = try #require(node.tablets.prepare(Self.tablet))
-            node.comparisons.diverged(own, at: own.machine.appliedIndex, .operatorDecides)
+            node.host.comparisons.diverged(own, at: own.machine.appliedIndex, .operatorDecides)
         }
         cluster.run(for: .milliseconds(100))
         for node in 1...3 { cluster.crash(node) }
@@ -96,7 +97,7 @@ import Testing
         let victim = try #require(cluster.leader()) % 3 + 1
         let node = try #require(cluster.host(victim).node)
         let own = try #require(node.tablets.prepare(Self.tablet))
-        node.comparisons.diverged(own, at: own.machine.appliedIndex, .operatorDecides)
+        node.host.comparisons.diverged(own, at: own.machine.appliedIndex, .operatorDecides)
         cluster.run(for: .milliseconds(100))
         #expect(cluster.put("later", "v") != nil)
         for other in 1...3 where other != victim {

@@ -4,8 +4,8 @@ import TenonRaft
 import TenonSimulator
 import Testing
 
+@testable import TenonNodeLoop
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonPeers
 @testable import TenonReplica
 
@@ -37,7 +37,7 @@ import Testing
             let message = RaftMessage(
                 tablet: tablet.id, from: follower.replica, to: tablet.replica, epoch: .first,
                 term: term, body: .appendAccepted(match: tablet.raft.commit))
-            node.router.step(message, from: follower.node, now: tablet.times.lastTurn)
+            node.visits.step(message, from: follower.node, now: tablet.times.lastTurn)
             return tablet.agenda.isTouched
         }
         let term = tablet.raft.term

@@ -1,11 +1,12 @@
 import Foundation
 import TenonCore
+import TenonNodeLoop
 import TenonSimulator
 import TenonStore
 import TenonWire
 
+@testable import TenonDataDirectory
 @testable import TenonNode
-@testable import TenonNodeBase
 
 /// A simulated cluster with master keys, whose keys, values, border and role contain a canary.
 ///

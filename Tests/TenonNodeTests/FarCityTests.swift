@@ -1,7 +1,9 @@
 import TenonChecker
 import TenonCore
+import TenonNodeSettings
 import TenonRaft
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -9,7 +11,7 @@ import Testing
 @testable import TenonReplica
 
 /// Cities with long and changing round trips (Rules C1 and C3).
-struct FarCityTests {
+@Suite(.needs(.optimisedEngine)) struct FarCityTests {
     private func check(_ holds: Bool, _ promise: String) throws {
         guard holds else { throw BrokenPromise(promise: promise) }
     }

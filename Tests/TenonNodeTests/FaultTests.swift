@@ -1,8 +1,10 @@
 import TenonCore
 import TenonLog
+import TenonNodeSettings
 import TenonRaft
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -10,7 +12,7 @@ import Testing
 @testable import TenonReplica
 
 /// Disks that fill up, fail and rot, and ends that send garbage.
-@Suite struct FaultTests {
+@Suite(.needs(.optimisedEngine)) struct FaultTests {
     private func key(_ number: Int) -> Bytes { Bytes("key\(number % 10)\(number)") }
 
     /// Small files, so that few writes flush, trim and recycle.
@@ -513,7 +515,7 @@ import Testing
         let order = RaftMessage(
             tablet: TabletID(2), from: led.replica, to: replica.replica, epoch: .first,
             term: led.raft.term, body: .timeoutNow)
-        node.router.step(order, from: NodeID(UInt32(leader)), now: cluster.now)
+        node.visits.step(order, from: NodeID(UInt32(leader)), now: cluster.now)
         #expect(replica.raft.role == .follower && replica.raft.term == led.raft.term)
     }
 

@@ -1,17 +1,19 @@
 import TenonCore
 import TenonDirectory
 import TenonLog
+import TenonNodeLoop
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
+@testable import TenonReplicaHost
 @testable import TenonSimulator
 @testable import TenonStore
 
 /// Flushes for log space and for memory take turns (Rule L6).
-struct `Flush turns` {
+@Suite(.needs(.optimisedEngine)) struct `Flush turns` {
     private let width = FlushTurns.widths.lowerBound
     private let many = (1...5_000).map { TabletID($0) }
 
@@ -104,7 +106,7 @@ struct `Flush turns` {
         // Tablets whose writes wait have 16 further turns.
         #expect(node.tablets.all.count { !$0.store.canFreeze } == width + 16)
         #expect(node.tablets.peek(cluster.tablet(holding: largest))?.store.canFreeze == false)
-        #expect((bound..<bound * 3 / 2).contains(node.space.writeMemoryBytes))
+        #expect((bound..<bound * 3 / 2).contains(node.host.space.writeMemoryBytes))
         cluster.releaseWritingJobs(of: 1)
         #expect(cluster.run(within: .seconds(5)) { written == clients.count })
         // No tablet keeps an old shortage, behind which its next write would wait.

@@ -1,15 +1,19 @@
 import TenonCore
 import TenonLog
+import TenonNodeLoop
+import TenonNodeSettings
+import TenonPeerWire
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonDataDirectory
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonPeers
 
 /// Old, doubled and empty folders (Rules I1, I2). The scenarios also find the planted faults.
-struct FolderRuleTests {
+@Suite(.needs(.optimisedEngine)) struct FolderRuleTests {
     private let cluster: SimulatedCluster
 
     init() throws { try self.init(seed: 8) }
@@ -229,7 +233,7 @@ struct FolderRuleTests {
         let position = try #require(cluster.host(3).node).loop.log.status.lastBatch
         for node in [2, 3] { cluster.crash(node) }
         let (disk, log) = (
-            cluster.host(3).disk, NodeFolder.logDirectory(in: SimulatedHost.directory)
+            cluster.host(3).disk, DataDirectory.logDirectory(in: SimulatedHost.directory)
         )
         let path = log + "/" + (try #require(try disk.list(log).max()))
         let bytes = try #require(disk.contents(of: path))

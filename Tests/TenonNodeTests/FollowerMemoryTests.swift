@@ -9,6 +9,7 @@ import Testing
 
 @testable import TenonNode
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// Followers whose flushes lag keep their memory for writes (Rule Q7).
 struct FollowerMemoryTests {
@@ -44,11 +45,12 @@ struct FollowerMemoryTests {
         for number in 0..<150 {
             let key = Bytes(followed[number % followed.count].lower.array + [1, UInt8(number)])
             try check(cluster.put(key, value) != nil, "the other replicas commit")
-            try check(node.space.writeMemoryBytes < bytesMax, "the follower is bounded")
+            try check(node.host.space.writeMemoryBytes < bytesMax, "the follower is bounded")
         }
         cluster.run(for: .seconds(5))
         let excess = node.status(now: cluster.now).counters.memoryExcessBytes
-        try check(excess > 0 && excess == node.space.writeMemoryBytes - Self.bound, "it is told")
+        try check(
+            excess > 0 && excess == node.host.space.writeMemoryBytes - Self.bound, "it is told")
         let dropped = node.tablets.all.reduce(0) { $0 + $1.logShare.droppedBytes }
         try check((1..<150 * value.count).contains(dropped), "no leader repeats its entries")
 
@@ -94,7 +96,7 @@ struct FollowerMemoryTests {
         cluster.run(for: .seconds(1))
         // The commits need only one follower. The other one may be behind the leader's trim.
         let nodes = followers.compactMap(\.node)
-        #expect(nodes.contains { $0.space.writeMemoryBytes > 2 * Self.bound })
+        #expect(nodes.contains { $0.host.space.writeMemoryBytes > 2 * Self.bound })
         let paused = nodes.flatMap { $0.tablets.all.filter { $0.raft.dropsEntries }.map(\.id) }
         #expect(paused.isEmpty)
     }

@@ -2,11 +2,12 @@ import TenonCore
 import TenonLog
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonNodeSettings
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonPeers
 
 /// A cluster whose leader sends through one narrow line.
@@ -123,7 +124,7 @@ private struct Narrow {
 }
 
 /// Rule Q5.
-@Suite struct FullLineTests {
+@Suite(.needs(.optimisedEngine)) struct FullLineTests {
     @Test(arguments: [(20, 2, 20, 3), (20, 30, 1_000, 5), (100, 30, 200, 3)])
     func `bulk data fills a line, small puts pass it, and the excess is refused`(
         megabits: Int, roundTrip: Int, buffer: Int, nodes: Int
@@ -226,22 +227,6 @@ private struct Narrow {
         let value = Bytes(Narrow.noise(10_000).array + [UInt8](repeating: 7, count: 10_000))
         #expect((narrow.fill(with: value).percent > 130) == isOn)
         #expect(narrow.cluster.awaitEqualReplicas() && narrow.keepsLeader)
-    }
-
-    @Test func `a node of an earlier release gets whole messages`() throws {
-        let narrow = try Narrow(megabits: 1_000) {
-            $0.logicVersions = .aging ... .aging
-        }
-        for node in 1...2 {
-            narrow.cluster.crash(node)
-            narrow.cluster.host(node).adjust = { $0.logicVersions = .aging ... .combining }
-            narrow.cluster.start(node)
-        }
-        #expect(narrow.cluster.put("b", Narrow.noise(200_000)) != nil)
-        #expect(narrow.cluster.awaitEqualReplicas())
-        let links = try #require(narrow.cluster.host(1).node?.peers.links.all)
-        #expect(links.map(\.consensus.isPaced) == [true, false])
-        #expect(links.map(\.bulk.isPaced) == [true, false])
     }
 
     #if PLANTED_FAULTS

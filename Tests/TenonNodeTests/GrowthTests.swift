@@ -3,6 +3,7 @@ import TenonDirectory
 import TenonKV
 import TenonRaft
 import TenonSimulator
+@testable import TenonWaiting
 import TenonWire
 import Testing
 
@@ -43,11 +44,10 @@ import Testing
     @Test(arguments: [30, 300])
     func `the upkeep visits a silent watch only at the end of its wait`(count: Int) throws {
         let (_, node, _) = try formed()
-        let connection = ClientConnection(
-            id: ConnectionID(1), as: .insecure, memory: node.gate.memory,
-            admission: node.gate.admission, meter: node.gate.meter, now: start)
+        let account = ClientAccount(
+            id: ConnectionID(1), as: .insecure, memory: node.gate.memory, meter: node.gate.meter)
         var (watches, waiter) = (
-            WaitingWatches(), RequestWaiter(connection: connection, request: RequestID(1))
+            WaitingWatches(), RequestWaiter(client: account, request: RequestID(1))
         )
         waiter.arrivedAt = start
         for deadline in [TimeSpan.seconds(1)] + Array(repeating: .seconds(60), count: count) {

@@ -1,13 +1,15 @@
 import TenonCore
 import TenonKV
+import TenonNodeSettings
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonNode
 
 /// Held values, covers and the way out (Rules H1, H4 and H5), and rights over a restart (Rule P1).
-@Suite struct GuardRuleTests {
+@Suite(.needs(.optimisedEngine)) struct GuardRuleTests {
     private let hold = SafeguardOrder.hold(keyspace: "default", name: "case")
     private let scan = RequestBody.scan(ScanRequest(from: "", to: nil, limit: 10))
 

@@ -3,8 +3,8 @@ import TenonRaft
 import TenonSimulator
 import Testing
 
+@testable import TenonNodeSettings
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonPeers
 @testable import TenonReplica
 

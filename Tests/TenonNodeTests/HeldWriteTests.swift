@@ -1,16 +1,19 @@
 import TenonCore
 import TenonLog
+import TenonNodeSettings
 import TenonRaft
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonNode
 @testable import TenonReplica
+@testable import TenonReplicaHost
 @testable import TenonStore
 @testable import TenonSimulator
 
 /// Clients write faster than the store merges, and do not stop.
-@Suite struct `Writes that never stop` {
+@Suite(.needs(.optimisedEngine)) struct `Writes that never stop` {
     /// Forty clients, each of which begins its next write when the last one is answered.
     private final class Writers {
         private let cluster: SimulatedCluster
@@ -94,7 +97,7 @@ import Testing
         var peak = 0
         while writers.written < 8_000, writers.failures.isEmpty {
             cluster.run(for: .milliseconds(10))
-            peak = max(peak, leader.space.allowance.memory.bytes)
+            peak = max(peak, leader.host.space.allowance.memory.bytes)
         }
         #expect(writers.failures.isEmpty, "\(writers.failures.prefix(3))")
         return peak
@@ -131,7 +134,8 @@ import Testing
         let leader = try #require(cluster.leader().flatMap { cluster.host($0).node })
         for node in 1...3 { cluster.holdWritingJobs(of: node) }
         let writers = Writers(cluster)
-        #expect(cluster.run(within: .seconds(20)) { leader.space.allowance.shortage.isLasting })
+        #expect(
+            cluster.run(within: .seconds(20)) { leader.host.space.allowance.shortage.isLasting })
         cluster.run(for: .seconds(12))
         let reasons = writers.failures.compactMap { failure -> Refusal.Reason? in
             switch failure {
@@ -145,15 +149,10 @@ import Testing
         #expect(cluster.run(within: .seconds(5)) { writers.written > written + 100 })
     }
 
-    /// Before its logic version is in force, a follower must not report its backlog (Rule U1).
-    @Test(arguments: [(LogicVersion.backups, Refusal.Reason.overloaded), (.first, .diskFull)])
-    func `if only the followers flush too slowly, the leader names the cause`(
-        logic: LogicVersion, reason: Refusal.Reason
-    ) throws {
+    @Test func `if only the followers flush too slowly, the leader names the cause`() throws {
         var options = ClusterOptions(seed: 23)
         options.store.memtableBytesMax = 64 << 20
         let cluster = SimulatedCluster(options)
-        for host in cluster.hosts { host.adjust = { $0.logicVersions = logic...logic } }
         #expect(cluster.form())
         let leader = try #require(cluster.leader())
         let tablet = try #require(cluster.host(leader).node?.tablets.peek(TabletID(2)))
@@ -165,7 +164,8 @@ import Testing
 
         let put = Operation.put(key: "b", value: value, condition: .none)
         switch cluster.write(put, tablet: TabletID(2), within: .milliseconds(500)) {
-        case .notApplied(let refusal), .unknown(let refusal): #expect(refusal?.reason == reason)
+        case .notApplied(let refusal), .unknown(let refusal):
+            #expect(refusal?.reason == .overloaded)
         case .answer(let answer): Issue.record("\(answer) instead of a refusal")
         }
         #expect(cluster.leader() == leader && !tablet.logShare.isShort)

@@ -1,4 +1,7 @@
 import TenonCore
+import TenonNodeSettings
+import TenonPeerWire
+import TenonPeers
 import TenonSimulator
 import TenonWire
 import Testing

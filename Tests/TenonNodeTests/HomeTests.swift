@@ -1,14 +1,18 @@
 import TenonCore
+import TenonNodeSettings
+import TenonPeerWire
 import TenonRaft
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonNode
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// Keyspaces that say what they survive and where they are led, on nodes in several cities.
-struct Homes {
+@Suite(.needs(.optimisedEngine)) struct Homes {
     private static let places = [
         "city=sh,dc=sh1", "city=sh,dc=sh2", "city=bj,dc=bj1", "city=bj,dc=bj2", "city=sz,dc=sz1",
     ]
@@ -201,7 +205,7 @@ struct Homes {
             .setMembers(TabletID(2), target: before.incoming, learners: [], rule), from: node.id,
             now: cluster.now)
         cluster.run(for: .seconds(1))
-        #expect(node.members.targets.isEmpty)
+        #expect(node.host.members.targets.isEmpty)
         #expect(node.tablets.prepare(TabletID(2))?.raft.membership == before)
     }
 

@@ -1,6 +1,8 @@
 import TenonCore
 import TenonKV
+import TenonNodeLoop
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -8,7 +10,7 @@ import Testing
 @testable import TenonReplica
 
 /// Transactions that meet on one account, in a cluster (Rules S10, S14).
-@Suite struct HotAccountTests {
+@Suite(.needs(.optimisedEngine)) struct HotAccountTests {
     /// The payer and the payee, in different tablets.
     private let keys: [Bytes] = ["!a", "~b"]
     private let cluster: SimulatedCluster
@@ -22,7 +24,7 @@ import Testing
         let hosts = cluster.hosts
         #expect(
             cluster.run(within: .seconds(5)) {
-                hosts.allSatisfy { $0.node?.cluster.logicInForce == .newest }
+                hosts.allSatisfy { $0.node?.cluster.versionInForce == .newest }
             })
         for key in keys { #expect(cluster.put(key, "100") != nil) }
         begin = Timestamp(cluster.wallTime)

@@ -1,26 +1,28 @@
 import TenonCore
 import TenonDirectory
 import TenonNode
+import TenonNodeSettings
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
 /// Splits and moves by load, in clusters of whole nodes under virtual time.
-@Suite struct HotRangeTests {
+@Suite(.needs(.optimisedEngine)) struct HotRangeTests {
     private func formed(
-        nodes: Int = 3, seed: UInt64 = 1, logic: LogicVersion = .newest, splitsByLoad: Bool = true
+        nodes: Int = 3, seed: UInt64 = 1, splitsByLoad: Bool = true
     ) -> SimulatedCluster {
         var options = ClusterOptions(seed: seed)
         options.nodeCount = nodes
         let cluster = SimulatedCluster(options)
         for host in cluster.hosts {
-            host.adjust = { ($0.balanceAboveRate, $0.logicVersions) = (50, .first...logic) }
+            host.adjust = { $0.balanceAboveRate = 50 }
         }
         #expect(cluster.form())
         cluster.run(for: .seconds(1))
         guard splitsByLoad else { return cluster }
         let refusal = cluster.direct(.alterKeyspace(name: "default", .init(splitsByLoad: true)))
-        #expect((refusal == nil) == (logic >= .combining))
+        #expect(refusal == nil)
         return cluster
     }
 
@@ -56,12 +58,6 @@ import Testing
         #expect(cluster.direct(.alterKeyspace(name: "default", allowing)) == nil)
         clients.run(seconds: 5)
         #expect(clients.tablets.count > 1)
-    }
-
-    @Test func `load splits nothing while older programs may run`() {
-        let clients = BusyClients(2, on: formed(logic: .aging), capacity: 80)
-        clients.run(seconds: 10)
-        #expect(clients.tablets.count == 1 && clients.failures == 0)
     }
 
     /// The followers have slower disks, so the first request for a pre-vote finds no replica.

@@ -3,8 +3,9 @@ import TenonRaft
 import TenonWire
 import Testing
 
+@testable import TenonPeerWire
+@testable import TenonDataDirectory
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 
 /// The bytes of what a node keeps on disk and says to peers of itself.

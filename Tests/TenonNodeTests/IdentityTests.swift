@@ -1,11 +1,15 @@
 import TenonCore
+import TenonDataDirectory
 import TenonNode
+import TenonNodeSettings
+import TenonPeers
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
 /// Formation and identity of whole clusters (rules I1, I2).
-@Suite struct IdentityTests {
+@Suite(.needs(.optimisedEngine)) struct IdentityTests {
     private func formed(_ seed: UInt64) -> SimulatedCluster {
         let cluster = SimulatedCluster(ClusterOptions(seed: seed))
         #expect(cluster.form())
@@ -135,7 +139,7 @@ import Testing
         let host = cluster.host(1)
         var generator = SeededGenerator(seed: 1)
         #expect {
-            try NodeFolder.open(
+            try DataDirectory.open(
                 fileSystem: host.disk, directory: SimulatedHost.directory,
                 configuration: cluster.configuration(of: host), generator: &generator)
         } throws: { "\($0)".contains("in use") }

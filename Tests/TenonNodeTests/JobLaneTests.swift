@@ -3,9 +3,10 @@ import TenonSimulator
 import TenonWire
 import Testing
 
+@testable import TenonNodeLoop
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 @Suite struct JobLaneTests {
     @Test(arguments: 1...4)
@@ -58,7 +59,7 @@ import Testing
         cluster.run(for: .milliseconds(5))
         cluster.host(3).diskStallsUntil = .zero
         for other in 1...2 { cluster.crash(other) }
-        node.replicas.remove(tablet.id, tablet.replica, provedBy: .last, now: cluster.now)
+        node.host.replicas.remove(tablet.id, tablet.replica, provedBy: .last, now: cluster.now)
         cluster.run(for: .seconds(1))
         #expect(try !cluster.host(3).disk.exists(folder))
     }

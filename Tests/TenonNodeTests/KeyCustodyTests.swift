@@ -4,6 +4,7 @@ import TenonSimulator
 import TenonWire
 import Testing
 
+@testable import TenonControl
 @testable import TenonNode
 
 /// The cluster's record of the recovery key, of exports and of dropped keyspaces (Rules B3, B4).
@@ -16,7 +17,7 @@ import Testing
 
     private func warns(_ bank: EncryptedCluster) -> Bool {
         bank.cluster.run(for: .milliseconds(300))
-        return bank.cluster.host(1).node?.keys.warnings.contains {
+        return bank.cluster.host(1).node?.control.keys.warnings.contains {
             $0.kind == .backupKey
         } == true
     }
@@ -154,7 +155,6 @@ import Testing
         for (kind, order) in zip(UInt8(1)..., orders.map(KeyOrder.custody)) {
             #expect(try KeyOrder(decoding: order.encoded()) == order)
             #expect(order.encoded().array.starts(with: [10, kind]))
-            #expect(RequestBody.direct(.key(order)).logicVersion == .combining)
         }
     }
 

@@ -1,12 +1,16 @@
 import TenonCore
+import TenonDataDirectory
+import TenonNodeSettings
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonControl
 @testable import TenonNode
 
 /// Encryption is turned on, and its keys change (Rules K1, K2).
-@Suite struct KeyTests {
+@Suite(.needs(.optimisedEngine)) struct KeyTests {
     @Test func `enabling removes the canary from all files, also of a node that was down`() throws {
         let bank = try EncryptedCluster(encrypts: false)
         for kind in ["/directory", "/rules", "/log/", "/tablets/"] {
@@ -164,7 +168,7 @@ import Testing
         try bank.write()
         #expect(!bank.isSettled)
         #expect(
-            bank.cluster.host(1).node?.keys.warnings == [
+            bank.cluster.host(1).node?.control.keys.warnings == [
                 NodeWarning(.masterKey, "keys of n1: the key service is away")
             ])
         bank.cluster.keyService.isAway = false

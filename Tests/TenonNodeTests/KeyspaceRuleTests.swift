@@ -1,14 +1,16 @@
 import TenonCore
 import TenonDirectory
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonControl
+@testable import TenonDataDirectory
 @testable import TenonNode
-@testable import TenonNodeBase
 
 /// The scenarios for Rules D1 to D3, which also find their planted faults.
-struct KeyspaceRuleTests {
+@Suite(.needs(.optimisedEngine)) struct KeyspaceRuleTests {
     @Test func `load splits no keyspace without its owner's consent`() throws {
         let stage = try MergeStage(balanceAbove: 20)
         stage.cluster.observer = nil
@@ -78,13 +80,16 @@ struct KeyspaceRuleTests {
         try stage.drop()
         try stage.wait("the name is free") { cluster.directory?.keyspaces.isEmpty == true }
         #expect(cluster.direct(.createKeyspace(name: "default", KeyspaceSettings())) == nil)
-        #expect(cluster.host(1).node?.control.controller.state.leftovers.map(\.lower) == ["", ""])
+        #expect(
+            cluster.host(1).node?.control.replica.controller.state.leftovers.map(\.lower) == [
+                "", "",
+            ])
         cluster.start(3)
         try stage.wait("nothing is left") {
             let folders = try? cluster.host(3).disk.list(
-                NodeFolder.tablets(in: SimulatedHost.directory))
+                DataDirectory.tablets(in: SimulatedHost.directory))
             return folders?.map { $0.prefix(2) }.sorted() == ["1-", "4-"]
-                && cluster.host(1).node?.control.controller.state.leftovers.isEmpty == true
+                && cluster.host(1).node?.control.replica.controller.state.leftovers.isEmpty == true
         }
     }
 

@@ -7,6 +7,7 @@ import Testing
 
 @testable import TenonNode
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// Entries with large answers in several tablets of a node (Rule S9).
 @Suite struct LargeEntryTests {
@@ -28,7 +29,7 @@ import Testing
             .put(key: "!a", value: "", condition: .absent), tablet: other.id,
             within: .milliseconds(200))
         #expect(holder.applying.permit == .granted && other.machine.isInsideEntry)
-        node.visits.with(holder) { holder.quarantine("a test", into: &$0) }
+        node.host.outputs.with(holder) { holder.quarantine("a test", into: &$0) }
         #expect(cluster.put("!a", "next") != nil)
     }
 }

@@ -2,18 +2,20 @@ import TenonCore
 import TenonDirectory
 import TenonKV
 import TenonLog
+import TenonNodeSettings
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
+import TenonWaiting
 import TenonWire
 import Testing
 
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 @testable import TenonRequestGate
 
 /// Reads whose blocks fill the memory for answers still advance (Rule Q7).
-struct LargeReadTests {
+@Suite(.needs(.optimisedEngine)) struct LargeReadTests {
     enum Kind: CaseIterable { case getMany, scan, watch, backup }
 
     private static let advance = BrokenPromise(promise: "the reads advance")

@@ -4,21 +4,23 @@ import TenonLog
 import TenonRaft
 import TenonSimulator
 import TenonStore
+@testable import TenonWaiting
 import TenonWire
 import Testing
 
+@testable import TenonNodeSettings
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
+@testable import TenonReplicaHost
 @testable import TenonRequestGate
 
 /// The bounds of a leader's work in one turn. The tests call the tablet between two turns.
 @Suite struct `A leader's turn` {
     private let client = ClientConnection(
-        id: ConnectionID(1), as: .insecure,
-        memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
-        admission: RequestAdmission(waitMax: .seconds(1), windowMin: 64),
-        meter: RequestMeter(slowBound: .seconds(1)), now: .zero)
+        ClientAccount(
+            id: ConnectionID(1), as: .insecure,
+            memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
+            meter: RequestMeter(slowBound: .seconds(1))), now: .zero)
 
     private func waiter() -> RequestWaiter { client.began(RequestID(1), bytes: 0, now: .zero) }
 
@@ -67,6 +69,63 @@ import Testing
         #expect(output.jobs.count == 1, "\(keysAtHand.count) keys were read at once")
     }
 
+    /// Returns the output of a visit that serves 20 gets of 10 kB for a client with 50 kB of
+    /// memory.
+    ///
+    /// - Parameter outcome: the answer to a write of this client, which the visit has applied.
+    private func serveLargeGets(after outcome: Answer? = nil) throws -> (
+        TabletOutput, ClientAccount
+    ) {
+        let (cluster, _, tablet) = try formed(ClusterOptions(seed: 4))
+        #expect(cluster.put("a", Bytes([UInt8](repeating: 7, count: 10_000))) != nil)
+        var configuration = NodeConfiguration(name: "n1", members: [])
+        configuration.answerBytesPerConnectionMax = 50_000
+        let account = ClientAccount(
+            id: ConnectionID(1), as: .insecure, memory: ClientMemory(configuration),
+            meter: RequestMeter(slowBound: .seconds(1)))
+        for number in 1...20 {
+            let waiter = account.began(RequestID(UInt64(number)), bytes: 0, now: cluster.now)
+            var read = PendingRead(waiter, .get("a", at: nil), .none, cluster.now + .seconds(1))
+            read.isConfirmed = true
+            tablet.reads.enqueue(read)
+        }
+        var output = TabletOutput()
+        if let outcome {
+            tablet.answer(
+                account.began(RequestID(21), bytes: 0, now: cluster.now), outcome, into: &output)
+        }
+        tablet.finishTurn(time: cluster.wallTime, now: cluster.now, into: &output)
+        return (output, account)
+    }
+
+    @Test func `answers count for their client before they are delivered`() throws {
+        let (output, account) = try serveLargeGets()
+        #expect(output.replies.answers.count == 5)
+        #expect(output.replies.held.count == 15)
+        #expect(!account.takesAnswers)
+        for reply in output.replies.answers { account.ended(reply.waiter) }
+        #expect(account.takesAnswers)
+    }
+
+    @Test func `the reads of a visit leave memory for an earlier outcome`() throws {
+        let value = StoredValue(bytes: Bytes([UInt8](repeating: 7, count: 2_048)), version: .zero)
+        let point = ReadPoint(tablet: TabletID(2), version: .zero)
+        let (output, account) = try serveLargeGets(
+            after: .outcome(.conditionFailed(current: value), at: point))
+        #expect(output.replies.answers.count == 6)
+        #expect(account.takesAnswers, "the gate would withhold the outcome")
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `uncounted answers exceed the memory of their client`() async {
+            await #expect(processExitsWith: .success) {
+                unsafe plantedFault = .undeliveredAnswersUncounted
+                let (output, _) = try `A leader's turn`().serveLargeGets()
+                precondition(output.replies.answers.count == 20, "the fault is not found")
+            }
+        }
+    #endif
+
     @Test func `a read ahead of the tablet can be repeated while the time is unknown`() throws {
         let (cluster, _, tablet) = try formed(ClusterOptions(seed: 2))
         tablet.times.agreed = nil
@@ -75,11 +134,7 @@ import Testing
             waiter(), .get("a", at: Timestamp(ahead)), .none, cluster.now + .seconds(1))
         var output = TabletOutput()
         tablet.read(read, now: cluster.now, into: &output)
-        var decoder = FrameDecoder()
-        decoder.append(client.takeOutput())
-        let next = try decoder.next()
-        let frame = try #require(next)
-        let answer = try Answer(from: frame.body)
+        let answer = try #require(output.replies.answers.first).answer
         guard case .refusal(let refusal) = answer else {
             Issue.record("\(answer)")
             return
@@ -111,7 +166,7 @@ import Testing
                 deadline: cluster.now + .seconds(5))
             tablet.awaitSpace(write, into: &output)
         }
-        node.space.noteUncommitted(of: tablet)
+        node.host.space.noteUncommitted(of: tablet)
         #expect(tablet.logShare.uncommittedBytes >= 4 * command.count)
         tablet.logShare.isShort = false
         tablet.releaseHeldWrites(into: &output)
@@ -129,10 +184,10 @@ import Testing
         tablet.awaitBlocks(
             command, reading: keys.map { KeyRead($0, for: .version) }, for: waiter(), into: &output)
         #expect(output.jobs.count == 1)
-        node.space.noteUncommitted(of: tablet)
+        node.host.space.noteUncommitted(of: tablet)
         #expect(tablet.logShare.uncommittedBytes >= command.count)
         tablet.awaitBlocks(command, reading: [], for: waiter(), into: &output)
-        node.space.noteUncommitted(of: tablet)
+        node.host.space.noteUncommitted(of: tablet)
         #expect(tablet.logShare.uncommittedBytes >= 2 * command.count)
         _ = tablet.pending.removeAll()
         #expect(tablet.pending.countBytes() == 0)
@@ -179,7 +234,7 @@ import Testing
         let node = try #require(cluster.leader().flatMap { cluster.host($0).node })
         let tablet = try #require(node.tablets.prepare(TabletID(2)))
         let follower = try #require(tablet.raft.followers.first).member.replica
-        let outgoing = node.snapshots.outgoing
+        let outgoing = node.host.snapshots.outgoing
         outgoing.wanted(tablet, by: follower, now: cluster.now)
         let key = try #require(outgoing.transfers.first).key
         outgoing.abandon(tablet.id)

@@ -1,15 +1,18 @@
 import TenonCore
+import TenonNodeSettings
 import TenonRaft
 import TenonRecovery
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonNode
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// Two cities with three datacenters, and `--ack city` (Rule C13). Nodes 4 and 5 are remote.
-struct LiftRuleTests {
+@Suite(.needs(.optimisedEngine)) struct LiftRuleTests {
     private let tablet = TabletID(2)
     private let cluster: SimulatedCluster
     private let city = KeyspaceSettings(acknowledgement: .city)
@@ -119,7 +122,7 @@ struct LiftRuleTests {
             now: cluster.now)
         try check(cluster.put("a", "1") != nil, "writes continue")
         let isDropped = cluster.run(within: .seconds(2), every: .milliseconds(10)) {
-            node.members.setTarget(
+            node.host.members.setTarget(
                 MemberTarget(voters: strict.incoming, learners: [], acknowledgement: .majority),
                 of: tablet)
             return leader?.raft.membership.acknowledgement.rule != .city
@@ -151,7 +154,7 @@ struct LiftRuleTests {
     @Test func `an old copy of the directory does not lift a restored rule`() throws {
         try wait("the tablet has a leader") { leader != nil }
         let busy = try #require(cluster.leader().flatMap { cluster.host($0).node })
-        busy.members.scheduleRound(at: cluster.now + .seconds(3))
+        busy.host.members.scheduleRound(at: cluster.now + .seconds(3))
         try alter(.lift)
         let number = try #require(cluster.directory?.keyspace(.default)?.lift)
         try alter(city)
@@ -170,7 +173,7 @@ struct LiftRuleTests {
         let (late, rule): (Acknowledgement, AcknowledgementRule) =
             isLifted ? (old.acknowledgement, .majority) : (.majority, .city)
         let node = try #require(cluster.leader().flatMap { cluster.host($0).node })
-        node.members.setTarget(
+        node.host.members.setTarget(
             MemberTarget(voters: old.incoming, learners: [], acknowledgement: late), of: tablet)
         let isChanged = cluster.run(within: .seconds(1)) {
             leader?.raft.membership.acknowledgement.rule != rule

@@ -1,9 +1,11 @@
 import TenonCore
 import TenonDirectory
 import TenonLog
+import TenonPeerWire
 import TenonRaft
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -12,7 +14,7 @@ import Testing
 @testable import TenonReplica
 
 /// Frames between nodes are short, whatever number of tablets has something to send.
-@Suite struct `Messages between nodes` {
+@Suite(.needs(.optimisedEngine)) struct `Messages between nodes` {
     private func put(_ bytes: Int) -> NodeMessage {
         let entry = Entry(
             index: LogIndex(1), term: Term(1), kind: .commands,

@@ -1,8 +1,11 @@
 import TenonCore
 import TenonDirectory
 import TenonKV
+import TenonNodeSettings
+import TenonPeerWire
 import TenonRaft
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -12,7 +15,7 @@ import Testing
 // Clusters stay out of expectations that may fail: the report would print them whole.
 
 /// Learners that a policy keeps near clients, in clusters of whole nodes.
-struct `Local reads` {
+@Suite(.needs(.optimisedEngine)) struct `Local reads` {
     private static let cities = ["a", "b", "c", "d", "d"]
 
     /// Three voters in cities a, b and c, by a policy that asks for local reads.

@@ -5,6 +5,7 @@ import Testing
 
 @testable import TenonNode
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// What tablets may have proposed and not committed, so that no log fills up for good.
 @Suite struct `A node's share of the logs` {
@@ -19,12 +20,12 @@ import Testing
         let other = try #require(node.tablets.prepare(TabletID(3)))
         let write = 1 << 20
         var count = 0
-        while count < 1_000, node.space.hasShare(for: write, of: stuck) {
+        while count < 1_000, node.host.space.hasShare(for: write, of: stuck) {
             stuck.logShare.uncommittedBytes += write
-            node.space.allowance.noteUncommitted(write, before: 0)
+            node.host.space.allowance.noteUncommitted(write, before: 0)
             count += 1
         }
         #expect((8..<1_000).contains(count))
-        #expect(node.space.hasShare(for: Limits.commandBytesMax, of: other))
+        #expect(node.host.space.hasShare(for: Limits.commandBytesMax, of: other))
     }
 }

@@ -2,8 +2,11 @@ import TenonCore
 import TenonKV
 import TenonLog
 import TenonNode
+import TenonNodeSettings
+import TenonReplica
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -142,7 +145,7 @@ import Testing
 }
 
 /// Logs that are full on several nodes at once (Rule L6).
-@Suite struct FullLogTests {
+@Suite(.needs(.optimisedEngine)) struct FullLogTests {
     private func value(_ number: Int) -> Bytes {
         var generator = SeededGenerator(seed: UInt64(number))
         return Bytes((0..<4_000).map { _ in UInt8(truncatingIfNeeded: generator.next()) })

@@ -1,5 +1,6 @@
 import TenonCore
 import TenonKV
+import TenonNodeSettings
 import TenonRecovery
 import TenonSimulator
 import TenonWire
@@ -7,6 +8,7 @@ import Testing
 
 @testable import TenonNode
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// Tablets that a recovery cannot continue, or continues from an old copy (Rule C10).
 struct LostTabletTests {
@@ -43,7 +45,7 @@ struct LostTabletTests {
     private func lose(_ id: TabletID, _ cluster: SimulatedCluster) throws {
         let node = try #require(cluster.host(3).node)
         let replica = try #require(node.tablets.peek(id)).replica
-        node.replicas.remove(id, replica, provedBy: .last, now: cluster.now)
+        node.host.replicas.remove(id, replica, provedBy: .last, now: cluster.now)
         cluster.run(for: .seconds(1))
     }
 

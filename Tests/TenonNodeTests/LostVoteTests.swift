@@ -6,6 +6,7 @@ import Testing
 
 @testable import TenonNode
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// A transaction over three tablets, of which an operator abandons one (Rule C10).
 struct LostVoteTests {
@@ -37,7 +38,7 @@ struct LostVoteTests {
         }
         for other in 1...2 { cluster.crash(other) }
         let replica = try #require(node.tablets.peek(lost)).replica
-        node.replicas.remove(lost, replica, provedBy: .last, now: cluster.now)
+        node.host.replicas.remove(lost, replica, provedBy: .last, now: cluster.now)
         cluster.run(for: .seconds(1))
     }
 

@@ -1,10 +1,13 @@
 import Foundation
 import TenonCore
+import TenonNodeSettings
 import TenonSimulator
 import TenonWire
 import Testing
 
+@testable import TenonControl
 @testable import TenonNode
+@testable import TenonReplicaHost
 
 /// A node knows whether it could start again, and never runs without a key (Rules K5, K6).
 @Suite struct MasterKeyRuleTests {
@@ -13,13 +16,14 @@ import Testing
         let host = bank.cluster.host(1)
         bank.cluster.keyService.masterKeys = [2]
         bank.cluster.run(for: .seconds(31))
-        try bank.require(host.node?.keys.vault?.health.canStart == false, "the loss is unnoticed")
+        try bank.require(
+            host.node?.host.storeKeys.vault?.health.canStart == false, "the loss is unnoticed")
         #expect(host.noticed("restore its master key or run `tenon key rewrap`"))
         try bank.change(.rewrap)
-        #expect(host.node?.keys.warnings == [])
+        #expect(host.node?.control.keys.warnings == [])
         try bank.restart(1)
         try bank.requireData()
-        #expect(host.node?.keys.vault?.health.replaced == ["master 1"])
+        #expect(host.node?.host.storeKeys.vault?.health.replaced == ["master 1"])
     }
 
     @Test func `a node notices the loss of its master key, and a rewrap rescues it`() throws {
@@ -33,7 +37,7 @@ import Testing
         _ = bank.cluster.call(.security(.checkMasterKey), tablet: .directory)
         bank.cluster.run(for: .seconds(2))
         try bank.require(!bank.isSettled, "the rewrap has ended")
-        let health = try #require(bank.cluster.host(1).node?.keys.vault?.health)
+        let health = try #require(bank.cluster.host(1).node?.host.storeKeys.vault?.health)
         #expect(health.canStart && health.needsOldKey && !health.canWrap)
         bank.cluster.keyService.presentKeys = [1]
         try bank.settle()
@@ -48,7 +52,7 @@ import Testing
         try bank.cluster.host(1).disk.remove(SimulatedHost.directory + "/keys")
         bank.cluster.run(for: .seconds(37))
         #expect(bank.cluster.host(1).noticed("keys is missing"))
-        #expect(bank.cluster.host(1).node?.keys.warnings == [])
+        #expect(bank.cluster.host(1).node?.control.keys.warnings == [])
         try bank.restart(1)
         try bank.requireData()
     }

@@ -1,9 +1,9 @@
 import TenonCore
 import Testing
 
+@testable import TenonPeerWire
 @testable import TenonKV
 @testable import TenonNode
-@testable import TenonNodeBase
 
 /// The messages and log entries of merges.
 struct MergeFormatTests {

@@ -1,16 +1,19 @@
 import TenonCore
-import TenonKV
+import TenonNodeLoop
+import TenonNodeSettings
 import TenonRecovery
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonKV
 @testable import TenonNode
 @testable import TenonReplica
 
-/// Lifetimes, backups and recovery plans across merges and upgrades (Rules M9, S12, M6).
-struct MergeLifetimeTests {
+/// Lifetimes, backups and recovery plans across merges (Rules M8, S12, M6).
+@Suite(.needs(.optimisedEngine)) struct MergeLifetimeTests {
     private static func expiring(_ key: Bytes) -> Operation {
         .putExpiring(key: key, value: "1", lifetime: .seconds(600))
     }
@@ -39,9 +42,8 @@ struct MergeLifetimeTests {
         guard work[0] == work[1] else { throw BrokenPromise(promise: "the pause is constant") }
     }
 
-    @Test(arguments: [LogicVersion.aging, .combining])
-    func `values that are written during a merge keep their lifetimes`(logic: LogicVersion) throws {
-        let stage = try MergeStage(logic: logic)
+    @Test func `values that are written during a merge keep their lifetimes`() throws {
+        let stage = try MergeStage()
         try stage.split()
         try stage.write(all: (0..<100).map { Self.expiring(Bytes("n\($0)")) })
         try stage.orderMerge()
@@ -57,26 +59,6 @@ struct MergeLifetimeTests {
         for key in ["renewed"] + (0..<count).map({ Bytes("o\($0)") }) {
             try stage.check(stage.expires(key), "the values expire")
         }
-    }
-
-    @Test func `a merge ends in the format in which it has begun`() throws {
-        let stage = try MergeStage(logic: .aging)
-        stage.installNewest()
-        try stage.split()
-        try stage.write(all: (0..<400).map { Self.expiring(Bytes("n\($0)")) })
-        for _ in 0..<30 { try stage.put("z", Bytes([UInt8](repeating: 1, count: 2_048))) }
-        let before = try stage.lifetimes()
-        try stage.orderMerge()
-        try stage.reach(.changes)
-        for id in [MergeStage.receiver, MergeStage.source] {
-            for replica in stage.replicas(of: id) { replica.settings.logicVersion = .combining }
-        }
-        try stage.wait("the copy ends", every: .microseconds(100)) {
-            [.lifetimes, .sessions].contains(stage.wanted)
-        }
-        try stage.check(stage.wanted == .sessions, "the format stays")
-        try stage.merge()
-        try stage.check(stage.lifetimes() == before && stage.expires("n7"), "all lifetimes arrive")
     }
 
     @Test func `repeated splits and merges add no rows for past lifetimes`() throws {
@@ -136,23 +118,23 @@ struct MergeLifetimeTests {
         try stage.check(Set(first.items + stage.items(request)).count == 161, "a backup is whole")
     }
 
-    @Test(arguments: [LogicVersion.aging, .combining])
-    func `a restart during an adoption makes no value permanent`(logic: LogicVersion) throws {
-        let stage = try MergeStage(logic: .backups)
-        try stage.write(Self.expiring("n"))
-        stage.installNewest()
+    @Test func `a restart during an adoption makes no value permanent`() throws {
+        let stage = try MergeStage()
         func delayAdoption(by span: TimeSpan) {
             for replica in stage.replicas(of: MergeStage.receiver) {
                 replica.expiry.reviewNotBefore = stage.cluster.now + span
             }
         }
         delayAdoption(by: .seconds(100))
-        for next in [LogicVersion.aging, .combining] where next <= logic {
-            try stage.check(stage.cluster.direct(.raiseLogic(to: next)) == nil, "the order runs")
-            try stage.wait("the version is in force") {
-                stage.cluster.hosts.allSatisfy { $0.node?.cluster.logicInForce == next }
-            }
+        // The log of a migrated cluster has entries of version 3, which record no TTL row.
+        let replicas = stage.replicas(of: MergeStage.receiver)
+        for replica in replicas {
+            replica.settings.clusterVersion = .backups
+            replica.machine.logic = .backups
         }
+        try stage.write(Self.expiring("n"))
+        try stage.check(replicas.contains { $0.machine.expiries.isAdopting }, "the entry is old")
+        for replica in replicas { replica.settings.clusterVersion = .newest }
         try stage.put("a", "")
         stage.restartAfterFlush()
         delayAdoption(by: .seconds(6))
@@ -185,7 +167,7 @@ struct MergeLifetimeTests {
                 try `the work of a frozen source does not grow with its data`()
             }
             BrokenPromise.find(.mergeMissesLateLifetimes, breaking: "all lifetimes arrive") {
-                try `values that are written during a merge keep their lifetimes`(logic: .combining)
+                try `values that are written during a merge keep their lifetimes`()
             }
             BrokenPromise.find(.mergeRenewsPastLifetimes, breaking: "rows do not grow") {
                 try `repeated splits and merges add no rows for past lifetimes`()
@@ -196,7 +178,7 @@ struct MergeLifetimeTests {
                 }
             }
             BrokenPromise.find(.restartEndsAdoption, breaking: "the sum expires") {
-                try `a restart during an adoption makes no value permanent`(logic: .combining)
+                try `a restart during an adoption makes no value permanent`()
             }
             for isGone in [false, true] {
                 BrokenPromise.find(.mergedTabletCountsAsLost, breaking: "nothing is torn") {
@@ -220,13 +202,6 @@ struct MergeLifetimeTests {
 extension MergeStage {
     fileprivate func reach(_ next: MergePosition.Stage) throws {
         try wait("\(next) comes", every: .microseconds(50)) { wanted == next }
-    }
-
-    /// Restarts all nodes with a program that knows the newest logic version.
-    fileprivate func installNewest() {
-        for host in cluster.hosts { host.adjust = { $0.balanceAboveRate = 0 } }
-        restartAfterFlush()
-        cluster.run(for: .seconds(3))
     }
 
     fileprivate func expires(_ key: Bytes) throws -> Bool {

@@ -3,6 +3,7 @@ import TenonKV
 import TenonRecovery
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -10,7 +11,7 @@ import Testing
 @testable import TenonReplica
 
 /// One scenario for each rule of merges, which also finds the rule's planted fault.
-struct MergeRuleTests {
+@Suite(.needs(.optimisedEngine)) struct MergeRuleTests {
     private static func adding(to keys: Bytes...) -> Transaction {
         Transaction(conditions: [], then: keys.map { .add(Addition(key: $0, amount: 1)) })
     }

@@ -1,13 +1,14 @@
 import TenonCore
 import TenonDirectory
 import TenonKV
+import TenonNodeLoop
+import TenonNodeSettings
 import TenonRaft
 import TenonSimulator
 import TenonStore
 import TenonWire
 
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 
 /// A broken promise in a scenario. The search for a planted fault compares the promise.
@@ -37,7 +38,7 @@ struct MergeStage {
 
     init(
         seed: UInt64 = 1, retention: TimeSpan = .seconds(60), hasWitness: Bool = false,
-        balanceAbove rate: Int = 0, logic: LogicVersion = .newest, memtableBytes: Int = 16 << 10
+        balanceAbove rate: Int = 0, memtableBytes: Int = 16 << 10
     ) throws {
         var options = ClusterOptions(seed: seed)
         (options.store.memtableBytesMax, options.store.blockBytes) = (memtableBytes, 512)
@@ -49,7 +50,6 @@ struct MergeStage {
         for host in cluster.hosts {
             host.adjust = { [name = host.name] in
                 $0.balanceAboveRate = rate
-                $0.logicVersions = .first...logic
                 if hasWitness { $0.locality = "city=\(name),dc=\(name)" }
                 // A replica without space for entries ignores its leader in quarantine.
                 if name == "n3" { $0.retainedLogBytes = 0 }

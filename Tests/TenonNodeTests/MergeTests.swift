@@ -3,6 +3,7 @@ import TenonDirectory
 import TenonKV
 import TenonRaft
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -10,7 +11,7 @@ import Testing
 @testable import TenonReplica
 
 /// Merges of tablets in clusters of whole nodes.
-struct MergeTests {
+@Suite(.needs(.optimisedEngine)) struct MergeTests {
     /// The moments of a merge, in their order.
     enum Step: CaseIterable {
         case planned, opening, values, changes, lifetimes, freezing, expiries, sessions, finishing

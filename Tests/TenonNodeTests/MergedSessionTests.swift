@@ -1,11 +1,12 @@
 import TenonCore
 import TenonDispatch
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
 /// Writes with parts in several tablets, which are repeated after splits and merges (Rule M4).
-struct MergedSessionTests {
+@Suite(.needs(.optimisedEngine)) struct MergedSessionTests {
     private let transfer = Transaction(
         conditions: [],
         then: [.deleteRange(from: "b", to: "y")]

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonReplica
 import TenonSimulator
 import TenonStore
 import TenonWire
@@ -35,7 +36,7 @@ import Testing
         cluster.start(away)
         let hasBoth = cluster.run(within: .seconds(20), every: .milliseconds(10)) {
             [TabletID(3), TabletID(4)].allSatisfy {
-                cluster.host(away).node?.tablets.peek($0)?.knowsLeader == true
+                cluster.host(away).node?.tablets.peek($0)?.status.knowsLeader == true
             }
         }
         try check(hasBoth, "each voter gets its replica")

@@ -1,5 +1,7 @@
 import TenonCore
 import TenonSimulator
+import TenonTestTraits
+@testable import TenonWaiting
 import TenonWire
 import Testing
 
@@ -7,7 +9,7 @@ import Testing
 @testable import TenonRequestGate
 
 /// The figures with which a node observes itself.
-@Suite struct MonitorTests {
+@Suite(.needs(.optimisedEngine)) struct MonitorTests {
     private let cluster: SimulatedCluster
     private let leader: Int
 

@@ -1,4 +1,6 @@
 import TenonCore
+import TenonNodeLoop
+import TenonPeerWire
 import TenonRaft
 import TenonSimulator
 import TenonWire
@@ -6,11 +8,11 @@ import Testing
 
 @testable import TenonKV
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
+@testable import TenonReplicaHost
 @testable import TenonStore
 
-extension SplitState.NewReplica {
+extension NewReplica {
     /// The folder that a job fills; nil if there is none.
     fileprivate var folderUnderWay: String? {
         if case .making(_, let folder) = self { folder } else { nil }
@@ -40,7 +42,7 @@ struct `The folder of a newTablet` {
         throws
     {
         let cluster = splitting(21)
-        #expect(comes(cluster) { cluster.host(3).node?.splits.recording[Self.whole] != nil })
+        #expect(comes(cluster) { cluster.host(3).node?.host.replicas.recording[Self.whole] != nil })
         let disk = cluster.host(3).disk
         let folder = try #require(try disk.list(Self.tablets).first { $0.hasPrefix("3-") })
         disk.flipBit(1, at: 20, of: "\(Self.tablets)/\(folder)/MANIFEST")
@@ -67,12 +69,12 @@ struct `The folder of a newTablet` {
         #expect(comes(cluster) { cluster.host(1).node?.tablets.peek(Self.newTablet) != nil })
         let node = try #require(cluster.host(1).node)
         let tablet = try #require(node.tablets.peek(Self.newTablet))
-        let isSharedOnLoop = tablet.store.cache.shared === node.replicas.opening.cache
+        let isSharedOnLoop = tablet.store.cache.shared === node.host.replicas.opening.cache
         #expect(isSharedOnLoop)
         var record = tablet.record
         record.tablet = TabletID(99)
-        let opened = try node.replicas.opening.openNew(record)
-        let isSharedInJob = opened.store.cache.shared === node.replicas.opening.cache
+        let opened = try node.host.replicas.opening.openNew(record)
+        let isSharedInJob = opened.store.cache.shared === node.host.replicas.opening.cache
         #expect(!isSharedInJob)
     }
 
@@ -83,7 +85,7 @@ struct `The folder of a newTablet` {
         #expect(cluster.form())
         #expect(cluster.put("x", "v") != nil)
         #expect(cluster.direct(.splitTablet(Self.whole, at: "m")) == nil)
-        #expect(comes(cluster) { cluster.host(1).node?.splits.recording[Self.whole] != nil })
+        #expect(comes(cluster) { cluster.host(1).node?.host.replicas.recording[Self.whole] != nil })
         let disk = cluster.host(1).disk
         let folder = try #require(try disk.list(Self.tablets).first { $0.hasPrefix("3-") })
         disk.flipBit(1, at: 20, of: "\(Self.tablets)/\(folder)/MANIFEST")
@@ -110,7 +112,7 @@ struct `The folder of a newTablet` {
         let folder = try #require(tablet.split.newReplica.folderUnderWay)
         // Nobody is there to tell it to make the half in another way.
         for other in 1...2 { cluster.crash(other) }
-        node.replicas.remove(Self.whole, tablet.replica, provedBy: .last, now: cluster.now)
+        node.host.replicas.remove(Self.whole, tablet.replica, provedBy: .last, now: cluster.now)
         cluster.run(for: .seconds(2))
         #expect(cluster.host(3).isRunning)
         let remains = try cluster.host(3).disk.exists(folder)

@@ -2,8 +2,8 @@ import TenonCore
 import TenonWire
 import Testing
 
+@testable import TenonNodeLoop
 @testable import TenonNode
-@testable import TenonNodeBase
 
 struct NodeClockTests {
     @Test func `a step stops the time until an operator accepts it, with one notice each`() {

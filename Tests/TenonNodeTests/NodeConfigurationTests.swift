@@ -1,7 +1,7 @@
 import TenonCore
 import Testing
 
-@testable import TenonNodeBase
+@testable import TenonNodeSettings
 
 /// The checks of a node's settings.
 @Suite struct NodeConfigurationTests {

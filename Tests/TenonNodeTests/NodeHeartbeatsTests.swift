@@ -1,9 +1,10 @@
 import TenonCore
+import TenonNodeSettings
 import TenonRaft
 import Testing
 
+@testable import TenonPeerWire
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonPeers
 
 /// The heartbeats of node 1, without a node.

@@ -4,16 +4,18 @@ import TenonLog
 import TenonRaft
 import TenonRecovery
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonDataDirectory
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonPeers
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// A majority is gone for good, and an operator recovers the cluster (Rule C10).
-struct OperatorRecovery {
+@Suite(.needs(.optimisedEngine)) struct OperatorRecovery {
     private static let survivors = [2, 5]
     private static let lost = ["n1", "n3", "n4"]
 
@@ -238,7 +240,7 @@ struct OperatorRecovery {
         let cluster = formed(9)
         let node = try #require(cluster.host(5).node)
         let own = try #require(node.tablets.prepare(TabletID(2)))
-        node.comparisons.diverged(own, at: own.machine.appliedIndex, .rebuild)
+        node.host.comparisons.diverged(own, at: own.machine.appliedIndex, .rebuild)
         for victim in [1, 3, 4] { cluster.cutPower(victim) }
         // The note reaches the disk, but no snapshot can repair the copy.
         cluster.isolate(5)
@@ -263,7 +265,7 @@ struct OperatorRecovery {
         for note in notes {
             let node = try #require(cluster.host(note.node).node)
             let own = try #require(node.tablets.prepare(note.tablet))
-            node.comparisons.diverged(own, at: own.machine.appliedIndex, note.remedy)
+            node.host.comparisons.diverged(own, at: own.machine.appliedIndex, note.remedy)
         }
         cluster.run(for: .milliseconds(100))
         for node in 1...5 { cluster.cutPower(node) }
@@ -417,7 +419,7 @@ struct OperatorRecovery {
         }
         var generator = SeededGenerator(seed: 5)
         do {
-            _ = try NodeFolder.open(
+            _ = try DataDirectory.open(
                 fileSystem: copy, directory: SimulatedHost.directory,
                 configuration: cluster.configuration(of: cluster.host(node)),
                 generator: &generator)
@@ -515,8 +517,8 @@ struct OperatorRecovery {
         #expect(cluster.host(1).endReason?.contains("tenon recover dismiss") == true)
         let disk = cluster.host(1).disk
         let directory = SimulatedHost.directory
-        #expect(try NodeFolder.dismissFence(in: directory, fileSystem: disk) == Epoch(9))
-        #expect(try NodeFolder.dismissFence(in: directory, fileSystem: disk) == nil)
+        #expect(try DataDirectory.dismissFence(in: directory, fileSystem: disk) == Epoch(9))
+        #expect(try DataDirectory.dismissFence(in: directory, fileSystem: disk) == nil)
         #expect(cluster.start(1))
     }
 }

@@ -1,16 +1,20 @@
 import TenonCore
 import TenonDirectory
+import TenonNodeLoop
+import TenonNodeSettings
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonPeerWire
 @testable import TenonNode
-@testable import TenonNodeBase
+@testable import TenonReplicaHost
 @testable import TenonRequestGate
 
 /// Simulated clusters under more load than they, or their quotas, allow (Rules Q1 to Q4).
-@Suite struct OverloadTests {
+@Suite(.needs(.optimisedEngine)) struct OverloadTests {
     private let first = InitialDirectory.firstTablet
 
     /// Returns a cluster in which a tablet serves ``capacity`` scans per second.
@@ -277,17 +281,12 @@ import Testing
         #expect((240_000..<270_000).contains(highestUse()))
     }
 
-    @Test func `a quota needs valid values and a finished upgrade`() throws {
+    @Test func `a quota needs valid values`() throws {
         let cluster = try formed(ClusterOptions(seed: 1))
         for wrong in [order(.weight, 101), order(.rateMax, .max), order(.init(9), 1)] {
             #expect(
                 cluster.call(.direct(wrong), tablet: .directory).lastRefusal?.reason == .invalid)
         }
-        let old = SimulatedCluster(ClusterOptions(seed: 1))
-        for host in old.hosts { host.adjust = { $0.logicVersions = .backups ... .backups } }
-        try #require(old.form())
-        let refusal = old.call(.direct(order(.weight, 2)), tablet: .directory).lastRefusal
-        #expect(refusal?.message.contains("tenon upgrade status") == true)
     }
 
     // MARK: Snapshots
@@ -310,7 +309,7 @@ import Testing
         cluster.run(for: .milliseconds(500))
         cluster.start(follower)
         func isSending() -> Bool {
-            sender.snapshots.outgoing.transfers.contains {
+            sender.host.snapshots.outgoing.transfers.contains {
                 $0.key.tablet == first && $0.phase == .sending
             }
         }

@@ -1,5 +1,6 @@
 import TenonCore
 import TenonNode
+import TenonPeers
 import TenonWire
 import Testing
 

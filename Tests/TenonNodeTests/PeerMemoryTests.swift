@@ -1,11 +1,12 @@
 import TenonCore
 import TenonLog
+import TenonNodeLoop
 import TenonSimulator
 import TenonWire
 import Testing
 
+@testable import TenonPeerWire
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonPeers
 
 /// Node 2 keeps each of its memories of node 3 across restarts (Rule I2).

@@ -1,6 +1,9 @@
 import TenonCore
 import TenonKV
 import TenonNode
+import TenonNodeSettings
+import TenonPeerWire
+import TenonPeers
 import TenonWire
 import Testing
 
@@ -37,8 +40,8 @@ import Testing
     }
 
     @Test func `an upgraded node is welcome, because it writes the version in force`() {
-        let newer = LogicVersion(LogicVersion.newest.rawValue + 1)
-        #expect(refusal(registry()) { $0.logicVersion = newer } == nil)
+        let newer = ClusterVersion(ClusterVersion.newest.rawValue + 1)
+        #expect(refusal(registry()) { $0.clusterVersion = newer } == nil)
     }
 
     @Test func `a release with other session bounds accepts its peers and its folder`() {
@@ -52,7 +55,7 @@ import Testing
         let registry = registry()
         let changes: [(String, (inout PeerHello) -> Void)] = [
             ("version", { $0.versions = ProtocolRange(oldest: 90, newest: 91) }),
-            ("install a newer release of tenon", { $0.logicVersion = LogicVersion(0) }),
+            ("install a newer release of tenon", { $0.clusterVersion = ClusterVersion(0) }),
             ("not another member", { $0.identity.node = NodeID(1) }),
             ("not another member", { $0.identity.node = NodeID(7) }),
             ("check the addresses", { $0.receiver = NodeID(3) }),

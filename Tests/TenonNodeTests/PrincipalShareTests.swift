@@ -1,5 +1,6 @@
 import TenonCore
 import TenonKV
+import TenonNodeSettings
 import TenonSimulator
 import TenonStore
 import TenonWire

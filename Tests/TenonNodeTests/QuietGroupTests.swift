@@ -1,18 +1,22 @@
 import TenonCore
 import TenonKV
 import TenonLog
+import TenonNodeLoop
+import TenonPeers
 import TenonRaft
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
+@testable import TenonControl
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 // Clusters stay out of expectations that may fail: the report would print them whole.
 
 /// Groups that rest, in clusters of whole nodes (Rule C9).
-@Suite struct `Quiet groups` {
+@Suite(.needs(.optimisedEngine)) struct `Quiet groups` {
     private func formed(_ seed: UInt64, tablets: Int = 4) -> SimulatedCluster {
         var options = ClusterOptions(seed: seed)
         options.tabletCount = tablets
@@ -81,11 +85,11 @@ import Testing
     @Test func `the election of the audit log does not wait for other elections`() throws {
         let cluster = try SimulatedCluster.secured()
         let node = try #require(cluster.host(1).node)
-        node.elections.add(Elections.countMax)
+        node.host.elections.add(Elections.countMax)
         let admitted = [SimulatedCluster.auditTablet, TabletID(2)].map { id in
             node.tablets.peek(id).map { tablet in
-                node.elections.admit(tablet, now: cluster.now) {
-                    node.idle.isThere($0, now: cluster.now)
+                node.host.elections.admit(tablet, now: cluster.now) {
+                    node.host.idle.isThere($0, now: cluster.now)
                 }
             }
         }
@@ -145,7 +149,7 @@ import Testing
         // Their leaders' first entries count for nothing: no heartbeats while others are elected.
         let led = (1...3).flatMap { tablets(cluster, $0) }.filter { $0.raft.role == .leader }
         #expect(led.count == 24 && led.allSatisfy { $0.raft.idleSince == .zero })
-        #expect((1...3).allSatisfy { cluster.host($0).node?.elections.count == 0 })
+        #expect((1...3).allSatisfy { cluster.host($0).node?.host.elections.count == 0 })
     }
 
     @Test func `groups without a quorum keep nobody else from electing`() {
@@ -158,7 +162,7 @@ import Testing
         }
         #expect(areStanding)
         cluster.run(for: .seconds(2))
-        #expect(cluster.host(1).node?.elections.count == 0)
+        #expect(cluster.host(1).node?.host.elections.count == 0)
         cluster.start(2)
         let isQuiet = awaitRest(cluster, [1, 2])
         #expect(isQuiet)
@@ -180,7 +184,7 @@ import Testing
             guard let node = cluster.host(place).node,
                 let directory = node.tablets.peek(.directory)
             else { return false }
-            return node.directory.isRead(directory)
+            return node.control.replica.isRead(directory)
         }
         #expect(isRead)
     }

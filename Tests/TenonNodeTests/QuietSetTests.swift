@@ -3,8 +3,8 @@ import TenonRaft
 import TenonWire
 import Testing
 
+@testable import TenonPeerWire
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonPeers
 @testable import TenonReplica
 

@@ -1,4 +1,6 @@
 import TenonCore
+import TenonNodeLoop
+import TenonNodeSettings
 import TenonRaft
 import TenonRecovery
 import TenonSimulator
@@ -6,8 +8,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// Scenarios in which the time, the copies or the members depend on a few nodes (Rules S2, C7,
 /// C10). Each scenario also finds the planted fault of its rule.
@@ -160,18 +162,6 @@ struct QuorumRuleTests {
         try checkPace(cluster) { cluster.host(leader).clock.jump(byMilliseconds: 24 * hour) }
     }
 
-    @Test func `a time that is ahead runs only from logic version 5`() throws {
-        let cluster = SimulatedCluster(ClusterOptions(seed: 1))
-        for host in cluster.hosts { host.adjust = { $0.logicVersions = .aging ... .aging } }
-        #expect(cluster.form() && cluster.put("a", "1") != nil)
-        cluster.run(for: .seconds(2))
-        for host in cluster.hosts { host.adjust = { $0.logicVersions = .aging ... .combining } }
-        try bootAhead(cluster, [1, 2, 3])
-        #expect(clocks(cluster).allSatisfy { $0.isStopped && $0.aheadMilliseconds > 0 })
-        #expect(cluster.direct(.raiseLogic(to: .combining)) == nil)
-        try wait(cluster, "the time runs") { clocks(cluster).allSatisfy(\.isRunning) }
-    }
-
     // MARK: Copies and members
 
     @Test func `the only current copy of a city stays until the other has caught up`() throws {
@@ -196,7 +186,7 @@ struct QuorumRuleTests {
             let staying = members.incoming.filter { $0.node != NodeID(3) }
             let target = MemberTarget(
                 voters: staying, learners: [], acknowledgement: .majority)
-            node.members.setTarget(target, of: tablet)
+            node.host.members.setTarget(target, of: tablet)
             return staying == members.incoming
         }
         let isRemoved = cluster.run(

@@ -1,15 +1,16 @@
 import TenonCore
+import TenonNodeSettings
 import TenonRaft
 import TenonRecovery
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
 @testable import TenonNode
-@testable import TenonNodeBase
 
 /// Operator recoveries (Rule C10) of clusters that were in trouble before: any three of five are
 /// lost at any moment, some were cut off or down, and the command itself dies in the middle.
-struct RandomRecoveries {
+@Suite(.needs(.optimisedEngine)) struct RandomRecoveries {
     @Test(arguments: UInt64(1)...30)
     func `what is lost lies in the window, and the old majority never serves again`(
         seed: UInt64

@@ -5,12 +5,13 @@ import TenonDirectory
 import TenonNode
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 /// Whole clusters under random faults and a register workload: linearizable, nothing lost,
 /// nothing stale, and alive again when all is healed.
-@Suite struct RandomScheduleTests {
+@Suite(.needs(.optimisedEngine)) struct RandomScheduleTests {
     private func options(_ seed: UInt64) -> ClusterOptions {
         var options = ClusterOptions(seed: seed)
         options.tabletCount = seed % 2 == 0 ? 1 : 3

@@ -1,15 +1,17 @@
 import TenonCore
+import TenonPeerWire
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// A load balancer must lose a node that cannot serve, and never all nodes for a common cause.
-@Suite struct ReadinessTests {
+@Suite(.needs(.optimisedEngine)) struct ReadinessTests {
     private func formed(nodes: Int = 3) throws -> SimulatedCluster {
         var options = ClusterOptions(seed: 3)
         options.nodeCount = nodes
@@ -212,7 +214,7 @@ import Testing
         let node = try #require(cluster.host(3).node)
         var record = try #require(node.tablets.peek(TabletID(2))).record
         record.tablet = TabletID(99)
-        node.monitor.awaitIfCatchingUp(record, now: cluster.now)
+        node.host.readiness.awaitIfCatchingUp(record, now: cluster.now)
         cluster.run(for: .seconds(1))
         #expect(cluster.unreadiness(of: 3).contains("catching up"))
         try cluster.awaitReady([3])

@@ -4,8 +4,9 @@ import TenonRaft
 import TenonSimulator
 import Testing
 
+@testable import TenonNodeLoop
+@testable import TenonPeerWire
 @testable import TenonNode
-@testable import TenonNodeBase
 
 @Suite struct `Records on their way to the log` {
     private let tablet = TabletID(2)

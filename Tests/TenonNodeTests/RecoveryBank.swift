@@ -1,6 +1,8 @@
 import TenonCore
 import TenonDirectory
 import TenonKV
+import TenonNodeLoop
+import TenonNodeSettings
 import TenonRecovery
 import TenonSimulator
 import TenonStore
@@ -8,7 +10,6 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 
 /// A cluster with accounts in several tablets. All balances begin at zero.
@@ -24,7 +25,7 @@ final class RecoveryBank {
 
     init(
         seed: UInt64 = 1, nodes: Int = 3, tablets: Int = 3, retainsLog: Bool = true,
-        logic: LogicVersion = .newest, isEncrypted: Bool = false
+        logic: ClusterVersion = .newest, isEncrypted: Bool = false
     ) throws {
         var options = ClusterOptions(seed: seed)
         options.nodeCount = nodes
@@ -34,7 +35,7 @@ final class RecoveryBank {
         if !retainsLog { options.retainedLogBytes = 0 }
         cluster = SimulatedCluster(options)
         random = SeededGenerator(seed: seed)
-        for host in cluster.hosts { host.adjust = { $0.logicVersions = .first...logic } }
+        for host in cluster.hosts { host.adjust = { $0.clusterVersions = .oldestLive...logic } }
         try #require(cluster.form())
         if isEncrypted { _ = cluster.direct(.key(.enable(.aes256GCM))) }
         cluster.run(for: .seconds(3))

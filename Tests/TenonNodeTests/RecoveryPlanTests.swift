@@ -1,6 +1,7 @@
 import TenonCore
 import TenonDirectory
 import TenonRaft
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -8,7 +9,7 @@ import Testing
 @testable import TenonRecovery
 
 /// The plan of an operator's recovery, as a function of reports (Rule C10).
-@Suite struct RecoveryPlanTests {
+@Suite(.needs(.optimisedEngine)) struct RecoveryPlanTests {
     private let cluster = ClusterID(high: 1, low: 2)
     private let now = WallTime(milliseconds: 1_000_000)
 

@@ -1,18 +1,19 @@
 import TenonCore
 import TenonRaft
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonPeerWire
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonPeers
 @testable import TenonReplica
 
 // Clusters stay out of expectations that may fail: the report would print them whole.
 
 /// Cuts between some nodes, and messages that go around them (Rule C8).
-@Suite struct `Relayed messages` {
+@Suite(.needs(.optimisedEngine)) struct `Relayed messages` {
     private func formed(_ seed: UInt64, nodes: Int = 5, tablets: Int = 1) -> SimulatedCluster {
         var options = ClusterOptions(seed: seed)
         options.nodeCount = nodes
@@ -219,12 +220,12 @@ import Testing
         for hello in [wiped, older, cloned, elsewhere, cutOff] {
             target.peers.heard(
                 RelayedMessages(origin: hello, messages: [raft]), from: NodeID(UInt32(other)),
-                now: cluster.now)
+                to: target.router, now: cluster.now)
             #expect(target.tablets.peek(TabletID(2))?.raft.term == before)
         }
         target.peers.heard(
             RelayedMessages(origin: genuine, messages: [raft]), from: NodeID(UInt32(other)),
-            now: cluster.now)
+            to: target.router, now: cluster.now)
         #expect(target.tablets.peek(TabletID(2))?.raft.term == Term(99))
     }
 
@@ -237,9 +238,9 @@ import Testing
             term: Term(1), body: .newerTerm)
         let relayed = RelayedMessages(
             origin: sender.hello(to: NodeID(3), stream: .consensus), messages: [raft])
-        relay.peers.heard(relayed, from: NodeID(3), now: cluster.now)
+        relay.peers.heard(relayed, from: NodeID(3), to: relay.router, now: cluster.now)
         #expect(relay.counters.messagesRelayed == 0)
-        relay.peers.heard(relayed, from: NodeID(2), now: cluster.now)
+        relay.peers.heard(relayed, from: NodeID(2), to: relay.router, now: cluster.now)
         #expect(relay.counters.messagesRelayed == 1)
     }
 
@@ -247,7 +248,7 @@ import Testing
         let origin = try #require(formed(7, nodes: 3).host(1).node)
             .hello(to: NodeID(3), stream: .consensus)
         var links = PeerLinks(others: [NodeID(2)], nonce: 1, compresses: false)
-        links.up(NodeID(2), .consensus, logic: .newest)
+        links.up(NodeID(2), .consensus)
         func relay(_ body: RaftMessage.Body, of tablet: UInt64 = 2) -> Int {
             let message = RaftMessage(
                 tablet: TabletID(tablet), from: ReplicaID(1), to: ReplicaID(3), epoch: .first,

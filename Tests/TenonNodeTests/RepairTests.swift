@@ -7,9 +7,12 @@ import TenonStore
 import TenonWire
 import Testing
 
+@testable import TenonNodeLoop
+@testable import TenonPeerWire
+@testable import TenonDataDirectory
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// Replicas whose logs lost entries, in a running cluster (Rule L7).
 @Suite("Repair of logs")
@@ -207,7 +210,7 @@ struct RepairTests {
     ) throws -> NodeStart {
         var generator = SeededGenerator(seed: 1)
         let configuration = cluster.configuration(of: host)
-        let folder = try NodeFolder.open(
+        let folder = try DataDirectory.open(
             fileSystem: host.disk, directory: SimulatedHost.directory,
             configuration: configuration, generator: &generator)
         let (log, found) = try Log.open(
@@ -284,17 +287,18 @@ struct RepairTests {
         #expect(cluster.start(1))
         let node = try #require(cluster.host(1).node)
         let newer = Generation(9)
-        node.replicas.create(record, provedBy: newer, now: cluster.now)
-        #expect(node.replicas.inventory.damaged[id] != nil)
+        node.host.replicas.create(record, provedBy: newer, now: cluster.now)
+        #expect(node.host.replicas.inventory.damaged[id] != nil)
         record.replica = ReplicaID(9)
-        node.replicas.create(record, provedBy: .none, now: cluster.now)
-        #expect(node.replicas.inventory.damaged[id] != nil)
-        node.replicas.create(record, provedBy: newer, now: cluster.now)
+        node.host.replicas.create(record, provedBy: .none, now: cluster.now)
+        #expect(node.host.replicas.inventory.damaged[id] != nil)
+        node.host.replicas.create(record, provedBy: newer, now: cluster.now)
         #expect(
-            node.replicas.inventory.damaged[id] == nil && node.replicas.inventory.isUsedUp(record))
+            node.host.replicas.inventory.damaged[id] == nil
+                && node.host.replicas.inventory.isUsedUp(record))
         record.replica = ReplicaID(10)
         let isCreated = cluster.run(within: .seconds(5), every: .milliseconds(10)) {
-            node.replicas.create(record, provedBy: newer, now: cluster.now)
+            node.host.replicas.create(record, provedBy: newer, now: cluster.now)
             return node.tablets.prepare(id)?.replica == record.replica
         }
         #expect(isCreated)

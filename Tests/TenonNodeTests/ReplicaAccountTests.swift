@@ -2,14 +2,17 @@ import TenonCore
 import TenonDirectory
 import TenonKV
 import TenonLog
+import TenonNodeSettings
 import TenonRaft
 import TenonSimulator
 import TenonStore
+import TenonWaiting
 import TenonWire
 import Testing
 
 @testable import TenonNode
 @testable import TenonReplica
+@testable import TenonReplicaHost
 @testable import TenonRequestGate
 
 /// A node counts the memory, the work and the garbage of its replicas.
@@ -93,14 +96,14 @@ import Testing
         }
         fill(cluster, 40, keyBytes: 40_000)
         cluster.run(for: .seconds(1))
-        #expect(node.replicas.opening.cache.bytesMax == 64 << 10)
-        #expect(node.space.allowance.memory.bytesMax == 256 << 10)
+        #expect(node.host.replicas.opening.cache.bytesMax == 64 << 10)
+        #expect(node.host.space.allowance.memory.bytesMax == 256 << 10)
         #expect(warns())
         deleteAll(cluster)
         cluster.run(for: .seconds(4))
         cluster.send(.compact(.default), to: 1)
         cluster.run(for: .seconds(2))
-        #expect(node.replicas.opening.cache.bytesMax == 256 << 10 && !warns())
+        #expect(node.host.replicas.opening.cache.bytesMax == 256 << 10 && !warns())
     }
 
     @Test func `a flush for memory also frees the entries, before any write must wait`() throws {
@@ -108,7 +111,7 @@ import Testing
         // The memtable and the log each hold a copy: together over three quarters of the bound.
         fill(cluster, 21, valueBytes: 20_000)
         cluster.run(for: .seconds(1))
-        let bytes = node.space.writeMemoryBytes
+        let bytes = node.host.space.writeMemoryBytes
         #expect(bytes < 200_000)
     }
 

@@ -1,18 +1,20 @@
 import TenonCore
+@testable import TenonWaiting
 import TenonWire
 import Testing
 
+@testable import TenonNodeSettings
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonRequestGate
 
 struct RequestAdmissionTests {
     @Test func `a request waits for a free place, and the wait shortens its timeout`() throws {
         let admission = RequestAdmission(waitMax: .milliseconds(200), windowMin: 64)
         let client = ClientConnection(
-            id: ConnectionID(1), as: .insecure,
-            memory: ClientMemory(NodeConfiguration(name: "n1", members: [])), admission: admission,
-            meter: RequestMeter(slowBound: .seconds(1)), now: .zero)
+            ClientAccount(
+                id: ConnectionID(1), as: .insecure,
+                memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
+                meter: RequestMeter(slowBound: .seconds(1))), now: .zero)
         let header = RequestHeader(
             epoch: .first, timeoutMilliseconds: 100, tablet: TabletID(2), generation: .first)
         let request = Request(header: header, body: .get(key: "k", at: nil))

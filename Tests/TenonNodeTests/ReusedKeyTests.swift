@@ -1,4 +1,6 @@
 import TenonCore
+import TenonNodeLoop
+import TenonNodeSettings
 import TenonSimulator
 import TenonWire
 import Testing
@@ -92,21 +94,14 @@ struct ReusedKeyTests {
         #expect(values == ["1", "1", nil, nil])
     }
 
-    @Test func `a write runs in only one form across the upgrade`() throws {
-        let stage = try MergeStage(logic: .combining)
+    @Test func `a write runs in only one form`() throws {
+        let stage = try MergeStage()
+        // A migrated cluster has sessions without a fingerprint.
         let (old, new) = try senders(on: stage, nil, 1)
         let outcome = old.pay(to: "a")
-        #expect(new.pay(to: "a") == nil)
-        for host in stage.cluster.hosts { host.adjust = { $0.logicVersions = .first ... .judging } }
         stage.restartAfterFlush()
-        try stage.wait("the upgrade is ordered") {
-            stage.cluster.direct(.raiseLogic(to: .judging)) == nil
-        }
-        try stage.wait("the upgrade ends") {
-            stage.cluster.hosts.allSatisfy { $0.node?.cluster.logicInForce == .judging }
-        }
         #expect([new.pay(to: "a"), old.pay(to: "a")] == [otherForm, outcome])
-        // A node that has not heard of the upgrade repeats a newer write.
+        // The form without a fingerprint does not run a newer write again, either.
         let (informed, uninformed) = try senders(on: stage, 1, nil)
         let later = informed.pay(to: "b")
         #expect([uninformed.pay(to: "b"), informed.pay(to: "b")] == [otherForm, later])

@@ -1,9 +1,11 @@
 import TenonCore
+import TenonDataDirectory
 import TenonDirectory
 import TenonSimulator
 import TenonWire
 import Testing
 
+@testable import TenonControl
 @testable import TenonNode
 @testable import TenonReplica
 
@@ -60,7 +62,7 @@ import Testing
     @Test func `a tablet that was split before its floor waits for the new tablet`() throws {
         let cluster = try SimulatedCluster.secured(nodes: 1)
         try cluster.change(.revoke(principal: "admin", role: "custodian"))
-        let state = try #require(cluster.host(1).node?.control.controller.state)
+        let state = try #require(cluster.host(1).node?.control.replica.controller.state)
         var controller = AccessController()
         controller.take(
             FloorReport(tablet: TabletID(2), generation: Generation(2), floor: state.rules.floor))
@@ -118,7 +120,7 @@ import Testing
         var newer = try #require(cluster.host(3).node?.accessRules)
         newer.grants.removeAll { $0.principal == "p" }
         (newer.version, newer.floor) = (newer.version.next, newer.version.next)
-        cluster.host(3).node?.rules.adopt(newer)
+        cluster.host(3).node?.control.rules.adopt(newer)
         cluster.run(for: .seconds(1))
         try cluster.change(.grant(Grant(principal: "other", role: "auditor", until: .never)))
         #expect(cluster.put("a", as: client).isDenied)

@@ -1,12 +1,13 @@
 import TenonCore
 import TenonRaft
+import TenonRequestGate
 import TenonSimulator
+import TenonWaiting
 import TenonWire
 import Testing
 
 @testable import TenonKV
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 
 /// A write that was checked against the key range of before a split, and reaches the log behind it.

@@ -4,8 +4,8 @@ import TenonSimulator
 import TenonWire
 import Testing
 
+@testable import TenonDataDirectory
 @testable import TenonNode
-@testable import TenonNodeBase
 
 /// Each byte of the small files in an encrypted data folder counts (Rule L8).
 @Suite struct SealedFolderTests {
@@ -97,7 +97,7 @@ import Testing
         let accepted = try acceptedChanges(
             of: "node", box: { 6..<$0.count - 4 },
             isAccepted: {
-                try NodeFolder.openStopped(
+                try DataDirectory.openStopped(
                     folder, fileSystem: disk, masterKey: bank.cluster.keyService) != nil
             })
         #expect(accepted == [])
@@ -105,7 +105,7 @@ import Testing
 
     @Test func `a start reports changes that cost no data`() throws {
         let (names, log) = (
-            ["directory", "abandoned", "list"], NodeFolder.logDirectory(in: folder)
+            ["directory", "abandoned", "list"], DataDirectory.logDirectory(in: folder)
         )
         let segments = try disk.list(log)
         for name in names { disk.flipBit(0, at: 50, of: folder + "/" + name) }

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonNodeSettings
 import TenonSimulator
 import TenonWire
 import Testing

@@ -2,16 +2,19 @@ import TenonCore
 import TenonDirectory
 import TenonLog
 import TenonRaft
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonPeerWire
+@testable import TenonNodeSettings
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
+@testable import TenonReplicaHost
 @testable import TenonSimulator
 
 /// The heartbeats of nodes with many tablets also speak for groups with work (Rules C15, C16).
-@Suite struct SharedHeartbeatTests {
+@Suite(.needs(.optimisedEngine)) struct SharedHeartbeatTests {
     private let key = Bytes("0")
     private let first = InitialDirectory.firstTablet
 
@@ -78,10 +81,8 @@ import Testing
         #expect(behind.appliedIndex >= large)
     }
 
-    @Test func `few tablets and an unfinished upgrade keep the heartbeats of the groups`() throws {
-        let few = try followerStaysIdle(in: calm(tablets: 2))
-        let old = try followerStaysIdle(in: calm { $0.logicVersions = .first ... .combining })
-        #expect(!few && !old)
+    @Test func `few tablets keep the heartbeats of the groups`() throws {
+        #expect(try !followerStaysIdle(in: calm(tablets: 2)))
     }
 
     @Test func `a group that never rests begins to share heartbeats`() throws {
@@ -146,7 +147,7 @@ import Testing
         let order = RaftMessage(
             tablet: first, from: old.replica, to: new.replica, epoch: .first, term: old.term,
             body: .timeoutNow)
-        cluster.host(successor).node?.router.step(
+        cluster.host(successor).node?.visits.step(
             order, from: NodeID(UInt32(leader)), now: cluster.now)
         let isElected = cluster.run(within: .milliseconds(300)) { new.servesAsLeader }
         let isUnaware = old.sharesHeartbeats
@@ -177,7 +178,7 @@ import Testing
         // Meanwhile, the node drops the messages of the group, but takes the heartbeats.
         let node = try #require(cluster.host(follower).node)
         node.tablets.remove(first)
-        node.space.forget(behind)
+        node.host.space.forget(behind)
         behind.logShare.memoryBytes = 0
         _ = cluster.put(key, "1")
         cluster.run(for: .seconds(1))
@@ -217,7 +218,7 @@ import Testing
         try #require(cluster.form() && cluster.put(key, "1") != nil && cluster.awaitEqualReplicas())
         let (leader, other, _) = try roles(cluster)
         let follower = try replica(cluster, other)
-        let point = try #require(try replica(cluster, leader).restPoint { _ in true })
+        let point = try #require(try replica(cluster, leader).status.restPoint { _ in true })
         var output = TabletOutput()
         if isQuarantined { follower.quarantine("its disk has failed", into: &output) }
         let confirms = follower.confirms(

@@ -1,25 +1,27 @@
 import TenonCore
 import TenonDirectory
+import TenonNodeLoop
+import TenonNodeSettings
 import TenonRaft
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonControl
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 
 /// Simulated nodes that answer, but are stalled or slow (Rule R8).
-struct SickNodeTests {
+@Suite(.needs(.optimisedEngine)) struct SickNodeTests {
     /// A cluster whose default keyspace has three copies, and which repairs after eight seconds.
     private struct Stage {
         let cluster: SimulatedCluster
 
-        init(nodes: Int = 3, tablets: Int = 1, logic: LogicVersion = .newest) throws {
+        init(nodes: Int = 3, tablets: Int = 1) throws {
             var options = ClusterOptions(seed: 1)
             (options.nodeCount, options.tabletCount) = (nodes, tablets)
             cluster = SimulatedCluster(options)
-            for host in cluster.hosts { host.adjust = { $0.logicVersions = .first...logic } }
             try check(cluster.form(), "the cluster forms")
             try order(.repair(.delay(.seconds(8))))
             try order(.alterKeyspace(name: "default", .init(replicas: 3)))
@@ -65,7 +67,7 @@ struct SickNodeTests {
         /// The nodes that any judge takes for sick.
         var condemned: [Int] {
             cluster.hosts.filter { host in
-                cluster.hosts.contains { $0.node?.health.fitness(of: host.id) == .sick }
+                cluster.hosts.contains { $0.node?.control.health.fitness(of: host.id) == .sick }
             }.map { Int($0.id.rawValue) }
         }
 
@@ -107,7 +109,7 @@ struct SickNodeTests {
         #expect(!throttle(seconds: 15) { stage.leads(node) || stage.condemned != [node] })
         #expect(stage.unreadiness(of: node).contains("much slower"))
         #expect(stage.entry(node)?.troubles == .slow && stage.entry(node)?.phase == .unneeded)
-        #expect(stage.cluster.host(node).node?.leadership.priority == .drained)
+        #expect(stage.cluster.host(node).node?.control.leadership.priority == .drained)
         try stage.wait("the cured node leads again", seconds: 25) { stage.leads(node) }
         try stage.wait("the cured node is ready", seconds: 1) {
             stage.unreadiness(of: node) == "" && stage.entry(node) == nil
@@ -188,11 +190,6 @@ struct SickNodeTests {
         }
         #expect(lastingPercent(work: .zero) == 80)
         #expect(lastingPercent(work: .milliseconds(100)) == 0)
-    }
-
-    @Test func `no node reports before the upgrade is finished`() throws {
-        let stage = try Stage(logic: .combining)
-        #expect(!stage.throttle([1], seconds: 10) { stage.condemned != [] })
     }
 
     // MARK: Stalled nodes

@@ -7,6 +7,7 @@ import Testing
 
 @testable import TenonNode
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 // Clusters stay out of expectations that may fail: the report would print them whole.
 
@@ -55,7 +56,7 @@ struct `Growing tablets` {
             guard let leader = cluster.leader(of: tablet.id),
                 let own = cluster.host(leader).node?.tablets.prepare(tablet.id)
             else { return false }
-            return own.splitRequest().request == nil && tablet.isSettled
+            return own.status.splitRequest().request == nil && tablet.isSettled
         } && cluster.hosts.allSatisfy { $0.node?.probeSplits.isEmpty ?? false }
     }
 
@@ -92,7 +93,7 @@ struct `Growing tablets` {
             let value = `Growing tablets`.noise(&random)
             #expect(cluster.put("only", value, within: .seconds(20)) != nil)
         }
-        cluster.run(for: TenonNode.Splits.sizeInterval * 3)
+        cluster.run(for: TenonReplicaHost.Splits.sizeInterval * 3)
         #expect(tablets(cluster).count == 1)
     }
 
@@ -101,7 +102,7 @@ struct `Growing tablets` {
         let never = KeyspaceSettings(splitAboveBytes: 0)
         #expect(cluster.direct(.alterKeyspace(name: "default", never)) == nil)
         #expect(fill(cluster, 0..<120, seed: 3))
-        cluster.run(for: TenonNode.Splits.sizeInterval * 3)
+        cluster.run(for: TenonReplicaHost.Splits.sizeInterval * 3)
         #expect(tablets(cluster).count == 1)
         let tiny = KeyspaceSettings(splitAboveBytes: 100)
         let refusal = cluster.direct(.alterKeyspace(name: "default", tiny)) ?? ""

@@ -1,16 +1,19 @@
 import TenonCore
 import TenonLog
+import TenonNodeLoop
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonPeerWire
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
+@testable import TenonReplicaHost
 @testable import TenonSimulator
 @testable import TenonStore
 
 /// A snapshot continues after a cut (Rule C11).
-struct SnapshotCutTests {
+@Suite(.needs(.optimisedEngine)) struct SnapshotCutTests {
     /// A cluster in the middle of a snapshot, with chunks on their way.
     private struct Stage {
         let cluster: SimulatedCluster
@@ -40,7 +43,7 @@ struct SnapshotCutTests {
             cluster.start(follower)
             var incoming: IncomingSnapshot?
             let hasBegun = cluster.run(within: .seconds(20), every: .microseconds(100)) {
-                incoming = cluster.host(follower).node?.snapshots.incoming.transfers.first {
+                incoming = cluster.host(follower).node?.host.snapshots.incoming.transfers.first {
                     $0.key.tablet == TabletID(2)
                 }
                 return incoming?.written ?? 0 > 0
@@ -55,7 +58,7 @@ struct SnapshotCutTests {
         func finish() throws {
             cluster.heal()
             let isInstalled = cluster.run(within: .seconds(10)) {
-                let reports = cluster.host(follower).node?.snapshots.incoming.reports.messages(
+                let reports = cluster.host(follower).node?.host.snapshots.incoming.reports.messages(
                     to: cluster.host(leader).nodeID)
                 return reports?.contains { $0.transfer == transfer && $0.state == .installed }
                     == true
@@ -110,7 +113,7 @@ struct SnapshotCutTests {
     @Test func `both ends give up after a long cut`() throws {
         let stage = try Stage()
         stage.cluster.run(for: OutgoingSnapshot.patienceAfterCut + .seconds(2))
-        #expect(stage.cluster.hosts.allSatisfy { $0.node?.snapshots.isEmpty == true })
+        #expect(stage.cluster.hosts.allSatisfy { $0.node?.host.snapshots.isEmpty == true })
     }
 
     @Test func `a failed load from before a cut blames no file of the repeated chunks`() {

@@ -1,15 +1,17 @@
 import TenonCore
 import TenonDirectory
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonPeerWire
 @testable import TenonNode
-@testable import TenonNodeBase
+@testable import TenonReplicaHost
 @testable import TenonSimulator
 @testable import TenonStore
 
 /// Snapshots while a disk takes no more files, or a link loses messages.
-@Suite struct `A snapshot on a failing disk or link` {
+@Suite(.needs(.optimisedEngine)) struct `A snapshot on a failing disk or link` {
     /// Returns a cluster with a leader and a stopped follower, which needs a snapshot.
     private func formed() throws -> (cluster: SimulatedCluster, leader: Int, follower: Int) {
         var options = ClusterOptions.smallTables(seed: 1)
@@ -47,13 +49,13 @@ import Testing
         let sender = try #require(cluster.host(leader).node)
         cluster.start(follower)
         let isInPhase = cluster.run(within: .seconds(20), every: .microseconds(100)) {
-            cluster.host(follower).node?.snapshots.incoming.transfers.first?.phase == phase
+            cluster.host(follower).node?.host.snapshots.incoming.transfers.first?.phase == phase
         }
         try #require(isInPhase)
         cluster.cut(from: follower, to: leader)
         cluster.reset(from: follower, to: leader, .consensus)
         cluster.run(for: .milliseconds(300))
-        let waiting = sender.snapshots.outgoing.transfers.count
+        let waiting = sender.host.snapshots.outgoing.transfers.count
         #expect(waiting == 1)
 
         cluster.heal([(follower, leader)])
@@ -83,7 +85,7 @@ import Testing
         for node in [2, 3] { cluster.start(node) }
         var most = 0
         let areSent = cluster.run(within: .seconds(10)) {
-            most = max(most, sender.snapshots.outgoing.transfers.count)
+            most = max(most, sender.host.snapshots.outgoing.transfers.count)
             return sender.counters.snapshotsSent >= 3
         }
         #expect(areSent && most == 2)
@@ -94,7 +96,7 @@ import Testing
         let sender = try #require(cluster.host(1).node)
         cluster.start(2)
         let hasBegun = cluster.run(within: .seconds(10)) {
-            !sender.snapshots.outgoing.transfers.isEmpty
+            !sender.host.snapshots.outgoing.transfers.isEmpty
         }
         try #require(hasBegun)
         cluster.cut(from: 2, to: 1)
@@ -112,7 +114,7 @@ import Testing
         let sender = try #require(cluster.host(1).node)
         cluster.start(2)
         let areBothBegun = cluster.run(within: .seconds(10), every: .microseconds(100)) {
-            sender.snapshots.outgoing.transfers.count == 2
+            sender.host.snapshots.outgoing.transfers.count == 2
         }
         try #require(areBothBegun)
         cluster.host(2).diskStallsUntil = cluster.now + .seconds(60)
@@ -120,7 +122,7 @@ import Testing
         cluster.start(3)
         let isSent = cluster.run(within: .seconds(12)) { sender.counters.snapshotsSent > before }
         #expect(isSent)
-        #expect(sender.snapshots.outgoing.transfers.count { $0.key.peer == NodeID(2) } == 1)
+        #expect(sender.host.snapshots.outgoing.transfers.count { $0.key.peer == NodeID(2) } == 1)
     }
 
     @Test func `only a transfer whose chunks stay unwritten is stuck`() {

@@ -2,8 +2,9 @@ import TenonCore
 import TenonSimulator
 import Testing
 
+@testable import TenonPeerWire
 @testable import TenonNode
-@testable import TenonNodeBase
+@testable import TenonReplicaHost
 @testable import TenonStore
 
 /// The pauses of snapshots, and the sizes of their chunks (Rule Q4).
@@ -11,13 +12,13 @@ import Testing
     private let now = Instant.zero + .seconds(1)
 
     private func pace(eventsPerSecond events: Int) -> SnapshotPace {
-        var pace = SnapshotPace()
+        let pace = SnapshotPace()
         pace.note(nil, SnapshotPace.Work(events: events), now: now)
         return pace
     }
 
     @Test func `an idle node copies at full speed`() {
-        var pace = pace(eventsPerSecond: 10)
+        let pace = pace(eventsPerSecond: 10)
         pace.sent(1 << 20, now: now)
         pace.wrote(1 << 20, now: now)
         #expect(pace.allowsSend && pace.allowsWrite)
@@ -32,7 +33,7 @@ import Testing
 
     @Test(arguments: [1, 10])
     func `all copies of a node share one speed in each direction`(copies: Int) {
-        var pace = pace(eventsPerSecond: 100)
+        let pace = pace(eventsPerSecond: 100)
         for _ in 0..<copies {
             pace.sent(1 << 20, now: now)
             pace.wrote(1 << 20, now: now)

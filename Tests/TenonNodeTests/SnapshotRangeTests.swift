@@ -1,5 +1,6 @@
 import TenonCore
 import TenonLog
+import TenonNodeSettings
 import TenonRaft
 import TenonSimulator
 import TenonStore

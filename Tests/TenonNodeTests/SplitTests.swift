@@ -1,18 +1,22 @@
 import TenonCore
 import TenonDirectory
 import TenonLog
+import TenonNodeLoop
+import TenonPeerWire
 import TenonRaft
 import TenonSimulator
 import TenonStore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonKV
 @testable import TenonNode
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// A tablet becomes two, whatever crashes in between.
-struct Splits {
+@Suite(.needs(.optimisedEngine)) struct Splits {
     private static let whole = TabletID(2)
     private static let newTablet = TabletID(3)
 
@@ -216,15 +220,15 @@ struct Splits {
         fill(cluster)
         #expect(cluster.direct(.splitTablet(Splits.whole, at: "m")) == nil)
         let isRecording = cluster.run(within: .seconds(10), every: .microseconds(20)) {
-            cluster.host(3).node?.splits.recording[Splits.whole] != nil
+            cluster.host(3).node?.host.replicas.recording[Splits.whole] != nil
         }
         #expect(isRecording)
         let node = try #require(cluster.host(3).node)
-        let record = try #require(node.splits.recording[Splits.whole])
+        let record = try #require(node.host.replicas.recording[Splits.whole])
         let parent = try #require(replica(3, Splits.whole, cluster)).replica
-        node.replicas.remove(Splits.whole, parent, provedBy: .last, now: cluster.now)
+        node.host.replicas.remove(Splits.whole, parent, provedBy: .last, now: cluster.now)
         // The half's leader does not know that there is one under way.
-        node.replicas.create(record, provedBy: .none, now: cluster.now)
+        node.host.replicas.create(record, provedBy: .none, now: cluster.now)
         let isOpen = comes(cluster) { self.replica(3, Splits.newTablet, cluster) != nil }
         #expect(isOpen && cluster.host(3).isRunning)
         let newTablet = replica(3, Splits.newTablet, cluster)

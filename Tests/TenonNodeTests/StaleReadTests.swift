@@ -1,6 +1,7 @@
 import TenonCore
 import TenonDirectory
 import TenonNode
+import TenonReplica
 import TenonSimulator
 import TenonWire
 import Testing

@@ -2,8 +2,8 @@ import TenonCore
 import TenonWire
 import Testing
 
+@testable import TenonPeerWire
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonPeers
 
 @Suite struct StreamFlowTests {

@@ -1,17 +1,21 @@
 import TenonCore
 import TenonDirectory
 import TenonLog
+import TenonNodeLoop
+import TenonNodeSettings
 import TenonRecovery
+import TenonReplica
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
+@testable import TenonDataDirectory
 @testable import TenonNode
-@testable import TenonNodeBase
 
 /// A recovery uses everything that any survivor has (Rule C10). In each scenario, the node n1 misses
 /// changes that only the other survivor knows.
-struct SurvivingCopyTests {
+@Suite(.needs(.optimisedEngine)) struct SurvivingCopyTests {
     private static let tablet = TabletID(2)
 
     private func check(_ holds: Bool, _ promise: String) throws {

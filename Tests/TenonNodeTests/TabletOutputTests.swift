@@ -9,6 +9,6 @@ import Testing
         (output.halt, output.wantsTurn, output.commands) = ("halt", true, 1)
         output.removeAll()
         #expect(output.halt == nil && !output.wantsTurn && !output.hasApplied)
-        #expect(Mirror(reflecting: output).children.count == 25, "`isEmpty` must list each part")
+        #expect(Mirror(reflecting: output).children.count == 29, "`isEmpty` must list each part")
     }
 }

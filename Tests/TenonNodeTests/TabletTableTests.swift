@@ -2,8 +2,8 @@ import TenonCore
 import TenonSimulator
 import Testing
 
+@testable import TenonNodeLoop
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 
 /// Which tablets a turn looks at.

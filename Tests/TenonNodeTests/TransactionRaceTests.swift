@@ -7,6 +7,7 @@ import Testing
 
 @testable import TenonNode
 @testable import TenonReplica
+@testable import TenonReplicaHost
 
 /// Failures and races of transactions over tablets, in a cluster (Rule S10).
 ///
@@ -235,7 +236,7 @@ import Testing
             guard let node = host.node, let tablet = node.tablets.prepare(tablets[1]) else {
                 continue
             }
-            node.visits.with(tablet) { tablet.quarantine("a test", into: &$0) }
+            node.host.outputs.with(tablet) { tablet.quarantine("a test", into: &$0) }
         }
         #expect(prepare(attempt(1), 0).vote != nil)
         cluster.run(for: .seconds(60))

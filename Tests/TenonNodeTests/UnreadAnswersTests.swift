@@ -2,11 +2,12 @@ import TenonCore
 import TenonLog
 import TenonSimulator
 import TenonStore
+@testable import TenonWaiting
 import TenonWire
 import Testing
 
+@testable import TenonNodeSettings
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonRequestGate
 
 /// Clients that send requests and do not read the answers: they take a bounded amount of memory.
@@ -124,10 +125,10 @@ import Testing
     @Test func `a client that takes a few bytes a second makes no progress`() {
         let start = Instant(nanoseconds: 1_000_000_000)
         let client = ClientConnection(
-            id: ConnectionID(1), as: .insecure,
-            memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
-            admission: RequestAdmission(waitMax: .seconds(1), windowMin: 64),
-            meter: RequestMeter(slowBound: .seconds(1)), now: start)
+            ClientAccount(
+                id: ConnectionID(1), as: .insecure,
+                memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
+                meter: RequestMeter(slowBound: .seconds(1))), now: start)
         _ = client.send(.goodbye) { $0.raw([UInt8](repeating: 7, count: 1 << 20)) }
         let bytes = client.takeOutput().count
         for second in 1...5 { client.unread(bytes - second * 100, now: start + .seconds(second)) }
@@ -168,7 +169,7 @@ import Testing
         configuration.requestBytesMax = 1 << 20
         let memory = ClientMemory(configuration)
         #expect(memory.admitsRequest(of: 1 << 20, beside: 0))
-        memory.requestBytes = 1 << 20
+        memory.add(requests: 1, bytes: 1 << 20, answerBytes: 0)
         #expect(!memory.admitsRequest(of: 1 << 19, beside: 0))
         #expect(memory.admitsRequest(of: 100, beside: 0))
     }

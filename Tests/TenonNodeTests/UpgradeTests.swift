@@ -1,6 +1,10 @@
 import TenonCore
+import TenonDataDirectory
 import TenonKV
+import TenonNodeLoop
+import TenonNodeSettings
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -9,16 +13,16 @@ import Testing
 @testable import TenonReplica
 
 /// The logic version rises only by an order, and only after all folders name it (Rule U1).
-@Suite struct UpgradeTests {
-    private var old = LogicVersion(LogicVersion.newest.rawValue - 1)
-    private var new = LogicVersion.newest
+@Suite(.needs(.optimisedEngine)) struct UpgradeTests {
+    private var old = ClusterVersion(ClusterVersion.newest.rawValue - 1)
+    private var new = ClusterVersion.newest
 
     /// Returns a cluster that the previous release has founded.
     private func oldCluster(seed: UInt64, spares: Int = 0) -> SimulatedCluster {
         var options = ClusterOptions(seed: seed)
         options.spareCount = spares
         let cluster = SimulatedCluster(options)
-        for host in cluster.hosts { host.adjust = { [old] in $0.logicVersions = old...old } }
+        for host in cluster.hosts { host.adjust = { [old] in $0.clusterVersions = old...old } }
         #expect(cluster.form())
         #expect(cluster.put("a", "old") != nil)
         return cluster
@@ -26,16 +30,17 @@ import Testing
 
     /// Restarts a node with a program that knows the versions up to `newest`.
     @discardableResult
-    private func install(_ newest: LogicVersion, on node: Int, _ cluster: SimulatedCluster) -> Bool
+    private func install(_ newest: ClusterVersion, on node: Int, _ cluster: SimulatedCluster)
+        -> Bool
     {
         if cluster.host(node).isRunning { cluster.crash(node) }
-        cluster.host(node).adjust = { [old] in $0.logicVersions = old...newest }
+        cluster.host(node).adjust = { [old] in $0.clusterVersions = old...newest }
         defer { cluster.run(for: .seconds(2)) }
         return cluster.start(node)
     }
 
-    private func versions(_ cluster: SimulatedCluster) -> Set<LogicVersion> {
-        Set(cluster.hosts.compactMap { $0.node?.cluster.logicInForce })
+    private func versions(_ cluster: SimulatedCluster) -> Set<ClusterVersion> {
+        Set(cluster.hosts.compactMap { $0.node?.cluster.versionInForce })
     }
 
     private func finish(_ cluster: SimulatedCluster) -> String {
@@ -62,46 +67,10 @@ import Testing
         try #require(cluster.run(within: .seconds(1)) { !cluster.host(1).isRunning })
         let disk = cluster.host(1).disk
         #expect(
-            try NodeFolder.dismissFence(in: SimulatedHost.directory, fileSystem: disk) == Epoch(9))
+            try DataDirectory.dismissFence(in: SimulatedHost.directory, fileSystem: disk)
+                == Epoch(9))
         cluster.startAll()
         #expect(cluster.run(within: .seconds(10)) { versions(cluster) == [new] })
-    }
-
-    @Test mutating func `evidence for reports waits for logic version 5`() {
-        (old, new) = (.aging, .combining)
-        let cluster = oldCluster(seed: 1)
-        let digest = AuditHead.empty.digest
-        let drill = DrillRecord(name: "d", level: .node, hasPassed: true, gap: .zero, lost: 0)
-        let orders: [DirectoryOrder] = [
-            .recordDrill(drill, report: ReportDigests(json: digest, page: digest, picture: digest)),
-            .recordVerification(VerificationRecord(tablets: 2, failed: 0)),
-            .repair(.delay(.seconds(9))),
-        ]
-        for node in 1...3 { install(new, on: node, cluster) }
-        #expect(cluster.direct(.recordDrill(drill)) == nil)
-        for order in orders { #expect(cluster.direct(order) != nil) }
-        #expect(finish(cluster) == "accepted")
-        cluster.run(for: .seconds(10))
-        for order in orders { #expect(cluster.direct(order) == nil) }
-    }
-
-    @Test(arguments: [LogicVersion.backups, .aging, .combining])
-    mutating func `each release reaches the newest version, and only then takes a forced order`(
-        release: LogicVersion
-    ) {
-        old = release
-        let cluster = oldCluster(seed: 1)
-        let order = DirectoryOrder.forced(.drain(node: "n1"))
-        for node in 1...3 { install(new, on: node, cluster) }
-        for next in (old.next.rawValue...new.rawValue).map({ LogicVersion($0) }) {
-            if next <= .judging {
-                #expect(cluster.direct(order)?.contains("needs logic version 6") == true)
-            }
-            #expect(cluster.direct(.raiseLogic(to: next)) == nil)
-            #expect(cluster.run(within: .seconds(5)) { versions(cluster) == [next] })
-        }
-        #expect(cluster.direct(order) == nil)
-        #expect(cluster.text(of: "a") == "old")
     }
 
     @Test func `new programs keep the old version, so the old program can return`() {
@@ -114,46 +83,9 @@ import Testing
         #expect(cluster.text(of: "a") == "new")
     }
 
-    @Test
-    mutating func `lifetimes can be read and kept only after the upgrade, also those from before`()
-        throws
-    {
-        (old, new) = (.backups, .aging)
-        let cluster = oldCluster(seed: 1)
-        let tablet = cluster.tablet(holding: "n")
-        func runs(_ step: Operation) -> Bool {
-            let result = cluster.write(
-                .transaction(Transaction(conditions: [], then: [step])), tablet: tablet)
-            return if case .answer(.outcome) = result { true } else { false }
-        }
-        func read() throws -> LifetimeAnswer? {
-            guard
-                case .answer(.document(let bytes)) = cluster.call(
-                    .lifetime(key: "n"), tablet: tablet)
-            else { return nil }
-            return try LifetimeAnswer(decoding: bytes)
-        }
-        var addition = Addition(key: "n", amount: 1)
-        addition.keepsLifetime = true
-        #expect(runs(.putExpiring(key: "n", value: "1", lifetime: .seconds(100))))
-        for node in 1...3 { install(new, on: node, cluster) }
-        #expect(try !runs(.add(addition)) && read() == nil)
-        // The addition arrives before the adoption.
-        for host in cluster.hosts {
-            host.node?.tablets.peek(tablet)?.expiry.reviewNotBefore =
-                cluster.now + .seconds(6)
-        }
-        #expect(finish(cluster) == "accepted")
-        cluster.run(for: .seconds(5))
-        #expect(runs(.add(addition)))
-        let answer = try #require(try read())
-        #expect(answer.value?.bytes == "2")
-        #expect((80_000...89_000).contains(answer.remainingMilliseconds ?? 0))
-    }
-
     @Test mutating func `an addition keeps its lifetime at a leader that awaits version 7`() throws
     {
-        (old, new) = (.judging, .safeDefaults)
+        (old, new) = (.pagedTables, .safeDefaults)
         let cluster = oldCluster(seed: 1)
         for node in 1...3 { install(new, on: node, cluster) }
         let tablet = cluster.tablet(holding: "n")
@@ -173,7 +105,7 @@ import Testing
         cluster.holdWritingJobs(of: slow)
         try #require(finish(cluster) == "accepted")
         try #require(
-            cluster.run(within: .seconds(5)) { leader.node?.peers.identity.logicVersion == new })
+            cluster.run(within: .seconds(5)) { leader.node?.peers.identity.clusterVersion == new })
         #expect(try expiresAfterAddition() && versions(cluster) == [old])
         cluster.releaseWritingJobs(of: slow)
         try #require(cluster.run(within: .seconds(5)) { versions(cluster) == [new] })
@@ -188,9 +120,9 @@ import Testing
         let id = cluster.tablet(holding: "a")
         let leader = cluster.host(try #require(cluster.leader(of: id)))
         let tablet = try #require(leader.node?.tablets.peek(id))
-        tablet.settings.logicVersion = old
+        tablet.settings.clusterVersion = old
         #expect(cluster.put("a", "2") != nil)
-        #expect(tablet.settings.logicVersion == old && tablet.machine.logic == new)
+        #expect(tablet.settings.clusterVersion == old && tablet.machine.logic == new)
     }
 
     @Test func `the order names the members that are old or silent`() {
@@ -246,42 +178,35 @@ import Testing
             let (node, isInForce) = (Int(random.below(3)) + 1, versions(cluster).contains(new))
             cluster.cutPower(node)
             #expect(cluster.start(node))
-            if isInForce { #expect(cluster.host(node).node?.identity.logicVersion == new) }
+            if isInForce { #expect(cluster.host(node).node?.identity.clusterVersion == new) }
         }
         #expect(cluster.run(within: .seconds(20)) { versions(cluster) == [new] })
     }
 
-    @Test mutating func `the requests of a new version are refused until it is in force`() {
-        (old, new) = (.first, .aging)
+    @Test func `the requests of a new version are refused until it is in force`() {
         let cluster = oldCluster(seed: 7)
         for node in 1...3 { install(new, on: node, cluster) }
-        let record = BackupRecord(name: "main", agent: "a", run: 1, interval: .seconds(60))
-        let floor = Operation.raiseSessionFloor(to: .zero)
-        #expect(cluster.direct(.backup(.begin(record)))?.contains("needs logic version") == true)
-        #expect(cluster.write(floor, tablet: TabletID(2)).lastRefusal?.reason == .invalid)
-        #expect(cluster.direct(.raiseLogic(to: .backups)) == nil)
-        #expect(cluster.run(within: .seconds(5)) { versions(cluster) == [.backups] })
-        #expect(cluster.ask(1, .compact(.default)) != .done)
+        let cut = RequestBody.cut(CutRequest(keys: ["a"]))
+        let tablet = cluster.tablet(holding: "a")
+        #expect(cluster.call(cut, tablet: tablet).lastRefusal?.reason == .invalid)
         #expect(finish(cluster) == "accepted")
         #expect(cluster.run(within: .seconds(5)) { versions(cluster) == [new] })
-        #expect(cluster.direct(.backup(.begin(record))) == nil)
-        #expect(cluster.write(floor, tablet: TabletID(2)).isAnswered)
-        #expect(cluster.ask(1, .compact(.default)) == .done)
+        #expect(cluster.call(cut, tablet: tablet).isAnswered)
     }
 
     @Test func `a directory that is behind a folder catches up`() {
         let cluster = oldCluster(seed: 8)
         for node in 1...3 { install(new, on: node, cluster) }
-        cluster.host(2).node?.peers.identity.logicVersion = new
+        cluster.host(2).node?.peers.identity.clusterVersion = new
         #expect(cluster.run(within: .seconds(10)) { versions(cluster) == [new] })
     }
 
     @Test func `a node that joins takes the version of the cluster, not of its program`() {
         let cluster = oldCluster(seed: 5, spares: 1)
-        cluster.host(4).adjust = { [old, new] in $0.logicVersions = old...new }
+        cluster.host(4).adjust = { [old, new] in $0.clusterVersions = old...new }
         #expect(cluster.join(4) == nil)
         cluster.run(for: .seconds(3))
-        #expect(cluster.host(4).node?.identity.logicVersion == old)
+        #expect(cluster.host(4).node?.identity.clusterVersion == old)
     }
 
     @Test func `a new cluster begins with the newest version`() {

@@ -1,7 +1,7 @@
 import TenonCore
 import Testing
 
-@testable import TenonNodeBase
+@testable import TenonPeerWire
 @testable import TenonReplica
 
 /// The messages that end a transaction, and their cost (Rule S10).
@@ -102,16 +102,6 @@ import Testing
         #expect(after.stages == [.unasked, .open])
     }
 
-    @Test func `before the upgrade, all messages have the form of the last release`() throws {
-        var tablets = VotingTablets(3, logic: .combining)
-        for place in 0..<3 { try tablets.vote(place) }
-        try tablets.run(for: .seconds(2))
-        #expect(tablets.stages.allSatisfy { $0 == .forgotten })
-        // The kind, the demand and the standing. The header has 44 B and 16 B for each tablet.
-        let isOld = tablets.sent.allSatisfy { $0[0] == 35 && $0[109] <= 2 && $0[115] <= 5 }
-        try Self.check(isOld, "older nodes can read all messages")
-    }
-
     @Test func `a brief vote keeps its bytes, and no part of it is a message`() throws {
         var tablets = VotingTablets(2)
         try tablets.vote(0)
@@ -135,7 +125,7 @@ import Testing
         switch draws.below(20) {
         case 0..<5: try tablets.vote(place, isYes: draws.below(20) > 0)
         case 5: try tablets.changeLeader(of: place)
-        case 6: tablets.logic[place] = .newest
+        case 6: try tablets.tick()
         case 7: for _ in 0..<draws.below(12) { try tablets.tick() }
         case let fate:
             guard !tablets.wire.isEmpty else { return }
@@ -145,12 +135,11 @@ import Testing
         }
     }
 
-    @Test func `losses, new leaders and an upgrade leave one outcome`() throws {
+    @Test func `losses and new leaders leave one outcome`() throws {
         var commits = 0
         for seed in 0..<300 as Range<UInt64> {
             var draws = SeededGenerator(seed: seed)
-            var tablets = VotingTablets(
-                2 + Int(seed % 4), logic: seed % 3 == 0 ? .combining : .newest)
+            var tablets = VotingTablets(2 + Int(seed % 4))
             for _ in 0..<80 { try Self.disturb(&tablets, &draws) }
             try tablets.run(for: .seconds(5))
             try Self.check(tablets.isOver, "locks end")
@@ -180,7 +169,7 @@ import Testing
             await #expect(processExitsWith: .success) {
                 let tests = VoteExchangeTests()
                 BrokenPromise.find(.unanimityAssumed, breaking: "a commit has all votes") {
-                    try tests.`losses, new leaders and an upgrade leave one outcome`()
+                    try tests.`losses and new leaders leave one outcome`()
                 }
                 BrokenPromise.find(
                     .commitSettledEarly, breaking: "a commit is remembered until all have it"
@@ -194,11 +183,6 @@ import Testing
                 }
                 BrokenPromise.find(.earlyVoteFitsAnyList, breaking: "a commit has all votes") {
                     try tests.`an early vote for another list of participants does not count`()
-                }
-                BrokenPromise.find(
-                    .briefBeforeUpgrade, breaking: "older nodes can read all messages"
-                ) {
-                    try tests.`before the upgrade, all messages have the form of the last release`()
                 }
             }
         }

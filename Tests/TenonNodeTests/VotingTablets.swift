@@ -1,7 +1,7 @@
 import TenonCore
 import TenonKV
 
-@testable import TenonNodeBase
+@testable import TenonPeerWire
 @testable import TenonReplica
 
 /// The leaders of the participants of one transaction, with their logs reduced to stages.
@@ -16,8 +16,6 @@ struct VotingTablets {
 
     let header: TransactionHeader
     var stages: [Stage]
-    /// The logic version that each leader knows.
-    var logic: [LogicVersion]
     /// The messages on their way.
     var wire: [TransactionMessage] = []
     /// The encoding of each message so far.
@@ -25,7 +23,7 @@ struct VotingTablets {
     private(set) var now = Instant.zero + .seconds(10)
     private var leaders: [VoteExchange]
 
-    init(_ count: Int, logic: LogicVersion = .newest, generation: Generation = .first) {
+    init(_ count: Int, generation: Generation = .first) {
         let session = Session(
             client: ClientID(high: 1, low: 0), sequence: SequenceNumber(UInt64(count)),
             firstIssue: .zero, lowWaterMark: SequenceNumber(0))
@@ -34,8 +32,7 @@ struct VotingTablets {
             session, age: .zero,
             participants: tablets.map { Participant(tablet: $0, generation: generation) })
         stages = tablets.map { _ in .unasked }
-        self.logic = tablets.map { _ in logic }
-        leaders = tablets.map { VoteExchange(tablet: $0, logic: logic, now: .zero) }
+        leaders = tablets.map { VoteExchange(tablet: $0, now: .zero) }
     }
 
     /// The place of the collector among three or more tablets.
@@ -66,7 +63,7 @@ struct VotingTablets {
             default: []
             }
         leaders[place] = VoteExchange(
-            tablet: header.participants[place].tablet, logic: logic[place], standing: standing,
+            tablet: header.participants[place].tablet, standing: standing,
             now: now)
         try finishTurn(of: place)
     }
@@ -118,7 +115,6 @@ struct VotingTablets {
             case .committed: .committed
             case .aborted: .aborted
             }
-        leaders[place].follow(logic[place])
         leaders[place].note(event, now: now)
     }
 

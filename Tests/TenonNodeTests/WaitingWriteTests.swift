@@ -1,9 +1,10 @@
 import TenonCore
 import TenonKV
+import TenonWaiting
 import TenonWire
 import Testing
 
-@testable import TenonNodeBase
+@testable import TenonNodeSettings
 @testable import TenonReplica
 @testable import TenonRequestGate
 
@@ -13,10 +14,10 @@ import Testing
     private func offer(_ numbers: Range<UInt64>, of name: String, to queue: inout LockQueue) -> Int
     {
         let connection = ClientConnection(
-            id: ConnectionID(1), as: Credential(.client(name), serial: "01", issuedAt: .never),
-            memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
-            admission: RequestAdmission(waitMax: .seconds(1), windowMin: 64),
-            meter: RequestMeter(slowBound: .seconds(1)), now: .zero)
+            ClientAccount(
+                id: ConnectionID(1), as: Credential(.client(name), serial: "01", issuedAt: .never),
+                memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
+                meter: RequestMeter(slowBound: .seconds(1))), now: .zero)
         connection.caller.refresh(by: .founding, at: WallTime(milliseconds: 0))
         let waiter = connection.began(RequestID(1), bytes: 1, now: .zero)
         return numbers.count { number in

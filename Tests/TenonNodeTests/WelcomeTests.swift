@@ -1,5 +1,6 @@
 import TenonCore
 import TenonNode
+import TenonNodeSettings
 import TenonSimulator
 import TenonStore
 import TenonWire

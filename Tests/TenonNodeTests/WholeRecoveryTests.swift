@@ -3,11 +3,12 @@ import TenonDirectory
 import TenonKV
 import TenonRecovery
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
 /// A recovery keeps transactions over tablets whole, or asks for the operator's consent (Rule C10).
-@Suite struct WholeRecoveryTests {
+@Suite(.needs(.optimisedEngine)) struct WholeRecoveryTests {
     @Test(arguments: UInt64(1)...8)
     func `a recovery under transfers keeps the sum`(seed: UInt64) throws {
         let bank = try RecoveryBank(seed: seed, nodes: seed.isMultiple(of: 2) ? 5 : 3)
@@ -95,9 +96,9 @@ import Testing
         #expect(plan.torn == [] && plan.unchecked == [bank.tablet(1)])
     }
 
-    @Test(arguments: [LogicVersion.newest, .judging])
+    @Test(arguments: [ClusterVersion.newest, .pagedTables])
     func `trimmed logs and idle tablets need consent only below logic version 7`(
-        logic: LogicVersion
+        logic: ClusterVersion
     ) throws {
         let bank = try RecoveryBank(retainsLog: false, logic: logic)
         bank.transfer(from: 0, to: 2)

@@ -1,5 +1,9 @@
 import TenonCore
 import TenonKV
+import TenonNodeLoop
+import TenonNodeSettings
+import TenonPeerWire
+import TenonPeers
 import TenonRaft
 import TenonSimulator
 import TenonStore
@@ -7,7 +11,6 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
-@testable import TenonNodeBase
 @testable import TenonReplica
 
 /// Replicas that vote and keep the log, and have no data (Rule C7): two cities, and a third place.

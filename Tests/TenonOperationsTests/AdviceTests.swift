@@ -2,6 +2,7 @@ import TenonCore
 import TenonDirectory
 import TenonRecovery
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -10,7 +11,7 @@ import Testing
 @testable import TenonReplica
 
 /// Each way in which a keyspace stops. An operator follows the status, and the keyspace serves again.
-struct AdviceTests {
+@Suite(.needs(.optimisedEngine)) struct AdviceTests {
     private let stage: SiteStage
     private var cluster: SimulatedCluster { stage.cluster }
 

@@ -24,7 +24,7 @@ import Testing
         return nodes
     }
 
-    @Test mutating func `a node that restarts gets the order again`() {
+    @Test mutating func `a node that restarts gets the order again`() throws {
         poll(bytes: 900)
         #expect(!compaction.isOver)
         poll { $0.tablets[0].space?.purgeBytesLeft = 7 }
@@ -32,7 +32,8 @@ import Testing
         let again = poll { $0.boot = BootNumber(2) }
         #expect(again == [NodeID(2)] && !compaction.isOver)
         poll(bytes: 100) { $0.boot = BootNumber(2) }
-        #expect(compaction.isComplete && compaction.json["freedBytes"] == 4_000)
+        #expect(compaction.isComplete)
+        #expect(try JSONText.encode(compaction, pretty: false).contains(#""freedBytes":4000,"#))
     }
 
     @Test mutating func `a dead node and a damaged replica end the wait, and are named`() {

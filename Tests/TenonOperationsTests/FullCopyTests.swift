@@ -45,7 +45,6 @@ struct FullCopyTests {
     }
 
     @Test mutating func `the status shows the progress of a repair`() throws {
-        directory.logic = ClusterLogic(.combining)
         #expect(RepairReport(directory).remarks.isEmpty)
         var node = RepairRecord.Node(id: NodeID(2), troubles: [.absent, .dead], phase: .copying)
         (node.copies, node.copiesLeft) = (7, 4)

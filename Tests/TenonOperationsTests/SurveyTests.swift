@@ -1,11 +1,12 @@
 import TenonCore
+import TenonTestTraits
 import TenonText
 import TenonWire
 import Testing
 
 @testable import TenonOperations
 
-@Suite struct SurveyTests {
+@Suite(.needs(.optimisedEngine)) struct SurveyTests {
     private let admin = Rights(of: AccessRules.firstPrincipal, in: .founding, at: Sample.time)
 
     @Test(

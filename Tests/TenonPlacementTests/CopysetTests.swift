@@ -1,9 +1,10 @@
 import TenonCore
 import TenonPlacement
+import TenonTestTraits
 import Testing
 
 /// Few peers for each node, and limits of moves for each node and line.
-struct CopysetTests {
+@Suite(.needs(.optimisedEngine)) struct CopysetTests {
     private func founded(_ localities: [String], tablets: Int) throws -> PlannedCluster {
         var cluster = try PlannedCluster(localities)
         cluster.found(tablets)
@@ -143,8 +144,7 @@ struct CopysetTests {
         for tablet in cluster.tablets {
             for _ in 0..<earlier { _ = history.beginBalanceMove(of: tablet.id, now: .zero) }
         }
-        var placement = Placement(nodes: cluster.nodes, tablets: cluster.tablets)
-        placement.keepsCopysets = true
+        let placement = Placement(nodes: cluster.nodes, tablets: cluster.tablets)
         let moves = placement.steps(&history, now: .zero).contains {
             if case .retarget = $0 { true } else { false }
         }

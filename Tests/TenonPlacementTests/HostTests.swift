@@ -1,9 +1,10 @@
 import TenonCore
 import TenonPlacement
+import TenonTestTraits
 import Testing
 
 /// Several nodes on a host (Rule G4).
-struct HostTests {
+@Suite(.needs(.optimisedEngine)) struct HostTests {
     /// Returns the number of voters on each host.
     private func shares(_ voters: [Placement.Node]) -> [Int] {
         Dictionary(grouping: voters) { $0.locality.host ?? "\($0.id)" }.values.map(\.count)

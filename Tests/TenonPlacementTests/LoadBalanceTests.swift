@@ -1,9 +1,10 @@
 import TenonCore
 import TenonPlacement
+import TenonTestTraits
 import Testing
 
 /// The planner's steps for load, in a ``LoadModel``.
-@Suite struct LoadBalanceTests {
+@Suite(.needs(.optimisedEngine)) struct LoadBalanceTests {
     private func isEven(_ loads: some Collection<Int>) -> Bool {
         (loads.max() ?? 0) * 2 <= (loads.min() ?? 0) * 3
     }

@@ -30,10 +30,9 @@ struct PlannedCluster {
         let voters = places.sorted().map {
             Member(replica: ReplicaID(UInt64($0) + 1), node: nodes[$0].id)
         }
-        var tablet = Placement.Tablet(
+        let tablet = Placement.Tablet(
             id: TabletID(UInt64(tablets.count) + 2), replicas: replicas, voters: voters,
             nextReplica: ReplicaID(1_000), leader: nodes[places[0]].id, policy: policy)
-        tablet.policy.putsSurvivalFirst = true
         tablets.append(tablet)
     }
 
@@ -48,8 +47,7 @@ struct PlannedCluster {
     /// Runs a round, and returns whether it had steps.
     @discardableResult
     mutating func round() -> Bool {
-        var placement = Placement(nodes: nodes, tablets: tablets)
-        placement.keepsCopysets = true
+        let placement = Placement(nodes: nodes, tablets: tablets)
         let steps = placement.steps(&history, now: now)
         now = now + .seconds(1)
         for step in steps { take(step) }

@@ -1,9 +1,10 @@
 import TenonCore
+import TenonTestTraits
 import Testing
 
 @testable import TenonRaft
 
-struct RandomSchedules {
+@Suite(.needs(.optimisedEngine)) struct RandomSchedules {
     /// Safety at every step, and liveness when the faults end.
     @Test(arguments: [(1, 10), (2, 10), (3, 60), (5, 30)])
     func keepEveryPromise(voters: Int, seeds: Int) throws {

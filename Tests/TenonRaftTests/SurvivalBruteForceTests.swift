@@ -1,5 +1,6 @@
 import TenonCore
 import TenonPlacement
+import TenonTestTraits
 import Testing
 
 @testable import TenonRaft
@@ -31,7 +32,7 @@ private struct PlaceState: Hashable, Comparable {
 /// Places are rooms or cities, as the rule asks; a majority knows none. Voters of a place are
 /// alike, so placements and losses are numbers for each place, and what becomes of survivors is
 /// tried once for all that look the same.
-struct SurvivalBruteForceTests {
+@Suite(.needs(.optimisedEngine)) struct SurvivalBruteForceTests {
     /// What becomes of the voters that are left.
     private struct Aftermath {
         /// Somebody leads.

@@ -1,10 +1,11 @@
 import TenonCore
+import TenonTestTraits
 import Testing
 
 @testable import TenonRaft
 
 /// No message ends a replica, whatever a member or a stranger puts into it.
-@Suite struct `A replica that gets wrong messages` {
+@Suite(.needs(.optimisedEngine)) struct `A replica that gets wrong messages` {
     /// Where a replica stands when they begin.
     enum Stand: CaseIterable {
         case new, follower, preCandidate, candidate, leader, leaderOfJoint, leaderAtRest
@@ -165,7 +166,7 @@ import Testing
 }
 
 /// An append is one frame, whatever the log holds.
-@Suite struct `The bound of an append` {
+@Suite(.needs(.optimisedEngine)) struct `The bound of an append` {
     @Test func `is that of the largest entry`() throws {
         var group = TestGroup(2)
         group.elect(1)

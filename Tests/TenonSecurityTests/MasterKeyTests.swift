@@ -92,11 +92,11 @@ import Testing
 
     @Test func `a key file for all users, or in the data folder, is exposed`() throws {
         let keys = try file(Base64.encode(old))
-        #expect(keys.exposures(dataFolder: folder + "/k") == [])
-        #expect(keys.exposures(dataFolder: folder + "/").first?.contains("data folder") == true)
+        #expect(keys.exposures(dataDirectory: folder + "/k") == [])
+        #expect(keys.exposures(dataDirectory: folder + "/").first?.contains("data folder") == true)
         try FileManager.default.setAttributes(
             [.posixPermissions: 0o644], ofItemAtPath: folder + "/key")
-        #expect(keys.exposures(dataFolder: folder + "/k").first?.contains("chmod") == true)
+        #expect(keys.exposures(dataDirectory: folder + "/k").first?.contains("chmod") == true)
     }
 
     @Test func `a space at the end of a command is no argument`() throws {

@@ -1,10 +1,11 @@
 import TenonClient
+import TenonTestTraits
 import Testing
 
 @testable import TenonLocalCluster
 
 /// The probe before a recovery.
-@Suite struct AddressProbeTests {
+@Suite(.waits) struct AddressProbeTests {
     @Test(arguments: [(HostNames.Failure.silent, true), (.unknown, false)])
     func `a silent name server does not show that a node is lost`(
         failure: HostNames.Failure, isInDoubt: Bool

@@ -3,6 +3,7 @@ import NIOCore
 import NIOPosix
 import TenonCore
 import TenonSecurity
+import TenonTestTraits
 import TenonText
 import Testing
 
@@ -10,12 +11,12 @@ import Testing
 @testable import TenonServer
 
 /// Calls that can block run beside the event loops (Rule S9).
-@Suite(.timeLimit(.minutes(10))) struct BlockingCallTests {
+@Suite(.timeLimit(.minutes(10)), .waits) struct BlockingCallTests {
     private let loop = MultiThreadedEventLoopGroup.singleton.next()
 
     @Test func `a disk that hangs blocks one reading of its space, and no caller`() async throws {
         let gate = DispatchSemaphore(value: 0)
-        let machine = MachineFigures(dataFolder: NSTemporaryDirectory()) {
+        let machine = MachineFigures(dataDirectory: NSTemporaryDirectory()) {
             gate.wait(timeout: .now() + 60) == .success ? 7 : 0
         }
         for _ in 0..<2 {

@@ -5,13 +5,14 @@ import TenonCore
 import TenonDirectory
 import TenonLocalCluster
 import TenonNode
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonServer
 
 /// Connections of clients and peers to a whole node, over real sockets.
-@Suite struct ConnectionTests {
+@Suite(.waits) struct ConnectionTests {
     private let data = FileManager.default.temporaryDirectory.path + "/tenon-\(UUID())"
 
     /// Runs `body` beside a cluster of one node, which listens on the given port.
@@ -19,7 +20,7 @@ import Testing
         ioThreads: Int, clientsMax: Int = 10_000, _ body: (Int) throws -> Void
     ) async throws {
         let port = try LoopbackPorts.free(1)[0]
-        let settings = try await ServeSettings.load(
+        let settings = try ServeSettings.load(
             flags: [
                 "name": "n1", "data": data, "listen": "127.0.0.1:\(port)",
                 "cluster": "n1=127.0.0.1:\(port)", "allow-volatile": "true", "insecure": "true",

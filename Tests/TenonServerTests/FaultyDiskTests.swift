@@ -1,12 +1,13 @@
 import Glibc
 import Synchronization
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonServer
 
-@Suite("A faulty disk and a wrong clock")
+@Suite("A faulty disk and a wrong clock", .waits)
 struct FaultyDiskTests {
     private func inFolder(
         _ body: (FaultyFileSystem<PosixFileSystem>, DiskSwitches, String) throws -> Void

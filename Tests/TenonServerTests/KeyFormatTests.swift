@@ -1,5 +1,6 @@
 import Foundation
 import TenonCore
+import TenonDataDirectory
 import TenonKeys
 import TenonNode
 import TenonSecurity

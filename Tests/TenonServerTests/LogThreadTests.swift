@@ -4,11 +4,13 @@ import NIOPosix
 import TenonCore
 import TenonLog
 import TenonNode
+import TenonNodeLoop
+import TenonTestTraits
 import Testing
 
 @testable import TenonServer
 
-@Suite struct LogThreadTests {
+@Suite(.waits) struct LogThreadTests {
     @Test(.timeLimit(.minutes(10)))
     func `the reserve is zeroed although work arrives without a pause`() async throws {
         let (files, folder) = (PosixFileSystem(), "/var/tmp/tenon-log-thread-\(getpid())")

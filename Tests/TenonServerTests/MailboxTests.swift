@@ -2,12 +2,13 @@ import Glibc
 import NIOCore
 import NIOPosix
 import Synchronization
+import TenonTestTraits
 import Testing
 
 @testable import TenonServer
 
 /// Items between two real event loops.
-@Suite struct MailboxTests {
+@Suite(.waits) struct MailboxTests {
     private final class Tally: Sendable {
         let posted = Atomic(0)
         let delivered = Atomic(0)

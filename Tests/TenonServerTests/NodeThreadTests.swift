@@ -1,6 +1,8 @@
 import Dispatch
 import TenonCore
 import TenonNode
+import TenonNodeLoop
+import TenonNodeSettings
 import Testing
 
 @testable import TenonServer

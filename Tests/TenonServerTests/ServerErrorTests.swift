@@ -1,3 +1,4 @@
+import TenonTestTraits
 import TenonWire
 import TenonCore
 import TenonAuthority
@@ -8,7 +9,7 @@ import Testing
 @testable import TenonServer
 
 /// The errors after which systemd must start a node again, and the others.
-@Suite struct ServerErrorTests {
+@Suite(.waits) struct ServerErrorTests {
     /// Returns the error of a node that cannot start; nil if the node has started.
     private func startError(_ name: String, listen: String) async throws -> ServerError? {
         let data = FileManager.default.temporaryDirectory.path + "/tenon-\(UUID())"
@@ -17,7 +18,7 @@ import Testing
         try authority.create()
         try authority.issueFolder(for: .node(NodeID(1)), in: certificates)
 
-        let settings = try await ServeSettings.load(
+        let settings = try ServeSettings.load(
             flags: [
                 "name": name, "data": data + "/node", "listen": listen, "cluster": "n1=\(listen)",
                 "allow-volatile": "true", "node-certs": certificates,

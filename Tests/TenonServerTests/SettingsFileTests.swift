@@ -4,7 +4,7 @@ import Testing
 @testable import TenonServer
 
 @Suite struct SettingsFileTests {
-    private func load(_ members: String, flags: [String: String] = [:]) async throws
+    private func load(_ members: String, flags: [String: String] = [:]) throws
         -> ServeSettings
     {
         let path = NSTemporaryDirectory() + "tenon-settings-\(UUID().uuidString)"
@@ -14,18 +14,18 @@ import Testing
             "cluster": "n1=127.0.0.1:7501", \(members)}
             """
         try Data(text.utf8).write(to: URL(filePath: path))
-        return try await ServeSettings.load(flags: flags, file: path)
+        return try ServeSettings.load(flags: flags, file: path)
     }
 
-    @Test func `a file gives each kind of setting, and flags come first`() async throws {
+    @Test func `a file gives each kind of setting, and flags come first`() throws {
         let members = """
             "tablets": 4.0, "witness": null, "allow-volatile": 1, "log-level": "debug",
             "segment-bytes": "128MiB", "memtable-bytes": 16777216,
             """
-        let settings = try await load(members)
+        let settings = try load(members)
         #expect(settings.tablets == 4 && settings.allowsVolatile && settings.logLevel == "debug")
         #expect(settings.segmentBytes == 128 << 20 && settings.memtableBytes == 16 << 20)
-        let flagged = try await load(members, flags: ["tablets": "2", "segment-bytes": "64MiB"])
+        let flagged = try load(members, flags: ["tablets": "2", "segment-bytes": "64MiB"])
         #expect(flagged.tablets == 2 && flagged.segmentBytes == 64 << 20)
     }
 
@@ -36,8 +36,8 @@ import Testing
         (#""tablets": true"#, #""tablets" must be a whole number, not true"#),
         (#""tablets" 1"#, "line 2"),
     ])
-    func `a mistake in a file is named`(members: String, words: String) async {
-        let error = await #expect(throws: SettingError.self) { try await load(members) }
+    func `a mistake in a file is named`(members: String, words: String) {
+        let error = #expect(throws: SettingError.self) { try load(members) }
         #expect(error?.description.contains(words) == true, "\(String(describing: error))")
     }
 }

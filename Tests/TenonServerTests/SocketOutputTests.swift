@@ -1,12 +1,13 @@
 import Glibc
 import NIOCore
 import NIOPosix
+import TenonTestTraits
 import Testing
 
 @testable import TenonServer
 
 /// Writes to one end of a pair of sockets, within a single task of the event loop.
-@Suite struct SocketOutputTests {
+@Suite(.waits) struct SocketOutputTests {
     /// Counts the writes that pass through the channel.
     private final class Counter: ChannelOutboundHandler {
         typealias OutboundIn = ByteBuffer

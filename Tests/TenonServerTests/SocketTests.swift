@@ -1,13 +1,14 @@
 import NIOCore
 import NIOPosix
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonServer
 
 /// Both halves of a socket, on one thread and on two.
-@Suite struct SocketTests {
+@Suite(.waits) struct SocketTests {
     /// Sends each frame back, pauses after a hello, and closes the socket at a goodbye.
     ///
     /// `@unchecked Sendable`: only the node's loop uses the variable.

@@ -1,15 +1,16 @@
 import TenonCore
 import TenonNode
+import TenonNodeSettings
 import Testing
 
 @testable import TenonServer
 
 @Suite struct ThreadPlanTests {
-    private func load(_ more: [String: String]) async throws(SettingError) -> ServeSettings {
+    private func load(_ more: [String: String]) throws(SettingError) -> ServeSettings {
         let flags = [
             "name": "n1", "data": "/nowhere", "listen": "127.0.0.1:1", "cluster": "n1=127.0.0.1:1",
         ]
-        return try await ServeSettings.load(
+        return try ServeSettings.load(
             flags: flags.merging(more) { $1 }, file: nil)
     }
 
@@ -18,13 +19,13 @@ import Testing
         return UsableCores(textOfFile: { files[$0] ?? status[$0] }).count
     }
 
-    @Test func `a small machine keeps the work on the loop`() async throws {
-        let plan = try await load(["cores": "3"]).threads
+    @Test func `a small machine keeps the work on the loop`() throws {
+        let plan = try load(["cores": "3"]).threads
         #expect(plan.ioThreads == 0 && plan.workerThreads == 0 && plan.laneWidths == LaneWidths())
     }
 
-    @Test func `the setting of a kind has precedence over the cores`() async throws {
-        let settings = try await load(["cores": "8", "io-threads": "0", "flush-threads": "3"])
+    @Test func `the setting of a kind has precedence over the cores`() throws {
+        let settings = try load(["cores": "8", "io-threads": "0", "flush-threads": "3"])
         #expect(settings.threads.ioThreads == 0 && settings.threads.workerThreads == 4)
         #expect(settings.nodeConfiguration.laneWidths == LaneWidths(read: 4, urgent: 3, bulk: 2))
     }
@@ -33,8 +34,8 @@ import Testing
         ("cores", "0"), ("read-threads", "0"), ("worker-threads", "65"), ("io-threads", "many"),
         ("worker-threshold", "-1"), ("timer-factor", "2"),
     ])
-    func `a wrong number names its setting`(setting: String, value: String) async {
-        let error = await #expect(throws: SettingError.self) { try await load([setting: value]) }
+    func `a wrong number names its setting`(setting: String, value: String) {
+        let error = #expect(throws: SettingError.self) { try load([setting: value]) }
         #expect(error?.setting == setting)
     }
 

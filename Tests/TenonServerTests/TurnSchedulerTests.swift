@@ -1,11 +1,12 @@
 import NIOCore
 import NIOPosix
+import TenonTestTraits
 import Testing
 
 @testable import TenonServer
 
 /// Turns on a real event loop.
-@Suite struct TurnSchedulerTests {
+@Suite(.waits) struct TurnSchedulerTests {
     /// Requests one turn after the other, until a connection has been accepted.
     private final class BusyNode {
         /// The number of turns after which the node gives up. The turns take about 2 s together.

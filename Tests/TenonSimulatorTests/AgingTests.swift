@@ -1,9 +1,10 @@
 import TenonChecker
 import TenonCore
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
-@Suite struct AgingTests {
+@Suite(.needs(.optimisedEngine)) struct AgingTests {
     /// One size, ten times its history, and ten times its history and its live data.
     private static let sizes = [
         AgingSize(live: 12, perWrite: 1), AgingSize(live: 12, perWrite: 10),

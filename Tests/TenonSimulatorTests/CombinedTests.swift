@@ -1,10 +1,11 @@
 import TenonCore
+import TenonTestTraits
 import Testing
 
 @testable import TenonSimulator
 
 /// Runs that draw their features and their layout.
-@Suite struct CombinedTests {
+@Suite(.needs(.optimisedEngine)) struct CombinedTests {
     private func run(_ values: [Dimension: Int], seed: UInt64 = 1) throws -> SimulationReport {
         let file = ReplayFile(
             scenario: "combined", seed: seed, setting: Setting(values), schedule: FaultSchedule())
@@ -36,13 +37,19 @@ import Testing
     }
 
     @Test func `a run names the features that had an effect`() throws {
-        let report = try run([
-            .threads: 2, .keyMilliseconds: 500, .mergeMilliseconds: 100, .innerCuts: 1,
-            .tablets: 1, .lifetimes: 1, .stale: 1, .ledger: 1, .spanSeconds: 5,
-        ])
-        #expect(report.failure == nil)
+        // A short run can miss a feature that is turned on, but never names one that is off.
+        var features: Set<Feature> = []
+        for seed in UInt64(1)...3 {
+            let report = try run(
+                [
+                    .threads: 2, .keyMilliseconds: 500, .mergeMilliseconds: 100, .innerCuts: 1,
+                    .tablets: 1, .lifetimes: 1, .stale: 1, .ledger: 1, .spanSeconds: 5,
+                ], seed: seed)
+            #expect(report.failure == nil)
+            features.formUnion(report.features)
+        }
         #expect(
-            Set(Feature.allCases).subtracting(report.features) == [
+            Set(Feature.allCases).subtracting(features) == [
                 .load, .quotas, .lifts, .unevenCities, .switchOvers, .nodeChanges, .repairs,
                 .drains, .stalledNodes, .slowNodes, .tunnels, .batches, .sharedHeartbeats,
                 .archive, .appends,

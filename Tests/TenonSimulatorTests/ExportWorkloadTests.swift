@@ -1,9 +1,10 @@
 import TenonCore
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
 /// The scenario `merged-exports`, and the planted faults of Rule M7.
-struct ExportWorkloadTests {
+@Suite(.needs(.optimisedEngine)) struct ExportWorkloadTests {
     private static func firstFailure(in seeds: ClosedRange<UInt64>) throws -> CheckFailure? {
         let scenario = try #require(ScenarioCatalogue.scenario(named: "merged-exports"))
         for seed in seeds {

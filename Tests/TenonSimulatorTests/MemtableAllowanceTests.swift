@@ -1,6 +1,7 @@
 import TenonCore
 import TenonNode
 import TenonRaft
+import TenonReplica
 import Testing
 
 @testable import TenonSimulator

@@ -1,9 +1,10 @@
 import TenonCore
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
 /// Runs in settings that are drawn from the seed.
-@Suite struct SettingTests {
+@Suite(.needs(.optimisedEngine)) struct SettingTests {
     @Test func `a replay file keeps the setting`() throws {
         let text = "scenario splits\nseed 3\nsetting tablets 12\nsetting value-bytes 4096\n"
         let file = try ReplayFile(text)

@@ -1,10 +1,11 @@
 import Foundation
 import TenonCore
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
 /// Whole runs: a seed decides everything, and the engine keeps its promises.
-@Suite struct SimulationTests {
+@Suite(.needs(.optimisedEngine)) struct SimulationTests {
     private func short(_ scenario: Scenario) -> Scenario {
         var scenario = scenario
         scenario.span = .seconds(6)

@@ -1,5 +1,6 @@
 import TenonCore
 import TenonNode
+import TenonReplica
 import Testing
 
 @testable import TenonSimulator

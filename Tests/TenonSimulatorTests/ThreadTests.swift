@@ -1,11 +1,13 @@
 import TenonCore
 import TenonNode
+import TenonNodeLoop
+import TenonTestTraits
 import Testing
 
 @testable import TenonSimulator
 
 /// Nodes with workers, and with several threads in each lane.
-@Suite struct ThreadTests {
+@Suite(.needs(.optimisedEngine)) struct ThreadTests {
     @Test(arguments: ["transactions", "splits"])
     func `the order of the workers does not change a run`(name: String) throws {
         let setting = Setting([.threads: 3, .tablets: 4, .spanSeconds: 2, .operations: 800])

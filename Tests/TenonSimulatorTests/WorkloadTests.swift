@@ -1,12 +1,13 @@
 import TenonChecker
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 @testable import TenonSimulator
 
 /// What the workloads ask of a tablet, and that they see through a wrong one.
-@Suite struct WorkloadTests {
+@Suite(.needs(.optimisedEngine)) struct WorkloadTests {
     private typealias Fault = FakeTablet.Fault
 
     /// Runs a workload against a fake tablet: clients take turns, answers come late or never.

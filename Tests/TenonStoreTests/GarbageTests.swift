@@ -1,5 +1,6 @@
 import TenonCore
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
 @testable import TenonStore
@@ -85,7 +86,7 @@ private final class AgingStore {
     }
 }
 
-@Suite("Garbage of a store")
+@Suite("Garbage of a store", .needs(.optimisedEngine))
 struct GarbageTests {
     private let all = 0..<2_000
     private var scattered: [Int] { all.map { $0 * 733 % 2_000 } }

@@ -1,10 +1,11 @@
 import TenonCore
+import TenonTestTraits
 import Testing
 
 @testable import TenonStore
 
 /// The tree of a memtable against a sorted array, with keys that try its skips and splits.
-@Suite("Memtable tree")
+@Suite("Memtable tree", .needs(.optimisedEngine))
 struct MemtableTreeTests {
     /// How keys are made.
     enum Keys: CaseIterable {

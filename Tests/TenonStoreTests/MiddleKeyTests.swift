@@ -1,11 +1,12 @@
 import TenonCore
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
 @testable import TenonStore
 
 /// How large a part of a store is, and where its middle lies, without reading anything.
-@Suite struct `Middle keys` {
+@Suite(.needs(.optimisedEngine)) struct `Middle keys` {
     /// Bytes that no compression makes fewer.
     private static func noise(_ count: Int, _ random: inout SeededGenerator) -> Bytes {
         var bytes: [UInt8] = []

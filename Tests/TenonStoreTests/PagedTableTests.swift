@@ -13,7 +13,7 @@ import Testing
 
     /// Returns a store without a cache. Table `n` has the keys with the remainder `n`.
     private func makeRig(
-        tables: Int = 1, keys: Int = 4_000, padding: Int = 0, logic: LogicVersion = .newest
+        tables: Int = 1, keys: Int = 4_000, padding: Int = 0, logic: ClusterVersion = .newest
     ) throws -> StoreRig {
         var configuration = StoreConfiguration()
         (configuration.blockBytes, configuration.indexPageBytes) = (256, 512)
@@ -37,7 +37,7 @@ import Testing
     func `a paged table keeps a small part of its index in memory`(padding: Int) throws {
         let (paged, resident) = (
             try makeRig(keys: 2_000, padding: padding),
-            try makeRig(keys: 2_000, padding: padding, logic: .combining)
+            try makeRig(keys: 2_000, padding: padding, logic: .rangeTransactions)
         )
         #expect(indexBytes(paged) * (padding == 0 ? 3 : 20) < indexBytes(resident))
         let all = StoreRange(from: .user(""))
@@ -118,7 +118,9 @@ import Testing
     }
 
     private func pagesBeforeUpgrade() throws -> Bool {
-        try makeRig(logic: .combining).store.levels.oldestFirst.contains { !$0.index.isResident }
+        try makeRig(logic: .rangeTransactions).store.levels.oldestFirst.contains {
+            !$0.index.isResident
+        }
     }
 
     @Test func `a store writes no pages before the upgrade`() throws {

@@ -105,9 +105,9 @@ struct RangeTombstoneTests {
         #expect(kept.map(\.version) == [Timestamp(30)])
     }
 
-    @Test(arguments: [(LogicVersion.backups, UInt8(1)), (.aging, 2)])
+    @Test(arguments: [(ClusterVersion.backups, UInt8(1)), (.ttlRows, 2)])
     func `only the new logic version writes the new table format`(
-        logic: LogicVersion, format: UInt8
+        logic: ClusterVersion, format: UInt8
     )
         throws
     {

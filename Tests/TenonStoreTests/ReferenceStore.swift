@@ -23,7 +23,7 @@ struct ReferenceStore {
     }
 
     /// Does the same to a real store.
-    static func apply(_ write: Write, to store: Store, logic: LogicVersion = .newest) {
+    static func apply(_ write: Write, to store: Store, logic: ClusterVersion = .newest) {
         switch write {
         case .put(let key, let value, let version): store.put(key, value, at: version)
         case .delete(let key, let version): store.delete(key, at: version)

@@ -1,10 +1,11 @@
 import TenonCore
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
 @testable import TenonStore
 
-@Suite("Keys behind all tables")
+@Suite("Keys behind all tables", .needs(.optimisedEngine))
 struct AppendedKeysTests {
     private let rig: StoreRig
     private var generator = SeededGenerator(seed: 1)
@@ -88,7 +89,7 @@ struct AppendedKeysTests {
     }
 }
 
-@Suite("A store whose level 0 is over its limit")
+@Suite("A store whose level 0 is over its limit", .needs(.optimisedEngine))
 struct OverfullLevelZeroTests {
     /// A follower gets such a store if its merges are slower than those of its leader.
     @Test func `writes go on during the merge, and add less than the merge removes`() throws {

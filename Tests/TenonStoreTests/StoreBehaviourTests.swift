@@ -1,10 +1,11 @@
 import TenonCore
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
 @testable import TenonStore
 
-@Suite("Store")
+@Suite("Store", .needs(.optimisedEngine))
 struct StoreBehaviourTests {
     @Test("overwrites of a few keys take bounded space while the floor follows")
     func boundedSpace() throws {
@@ -527,7 +528,7 @@ struct StoreBehaviourTests {
     }
 }
 
-@Suite("Manifest and footer")
+@Suite("Manifest and footer", .needs(.optimisedEngine))
 struct ManifestTests {
     private var manifest: Manifest {
         var manifest = Manifest()

@@ -1,11 +1,12 @@
 import TenonCore
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
 @testable import TenonStore
 
 /// Crashes at every file operation of scripts that flush, compact, checkpoint and install.
-@Suite("Store after a crash")
+@Suite("Store after a crash", .needs(.optimisedEngine))
 struct StoreCrashTests {
     /// How the machine goes down.
     enum Crash: CaseIterable, Sendable {

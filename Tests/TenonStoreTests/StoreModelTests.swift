@@ -1,11 +1,12 @@
 import TenonCore
 import TenonSimulator
+import TenonTestTraits
 import Testing
 
 @testable import TenonStore
 
 /// The same random operations under many configurations, against ``ReferenceStore``.
-@Suite("Store against a dumb reference")
+@Suite("Store against a dumb reference", .needs(.optimisedEngine))
 struct StoreModelTests {
     /// One configuration to run the list under.
     struct Variant: Sendable, CustomTestStringConvertible {
@@ -114,7 +115,7 @@ private struct ModelRun {
     private mutating func write(_ write: ReferenceStore.Write) {
         reference.apply(write)
         // The upgrade comes in the middle of the run, so merges meet both table formats.
-        ReferenceStore.apply(write, to: rig.store, logic: clock < 400 ? .backups : .aging)
+        ReferenceStore.apply(write, to: rig.store, logic: clock < 400 ? .backups : .ttlRows)
     }
 
     private mutating func writeRange() {

@@ -23,19 +23,21 @@ import Testing
         #"{"//": 1, "//": 2, "$schema": "", "name": "a//😀#,]", "sizes": [1.0, 2e1], "quiet": null}"#,
     ])
     func `comments, marks and encodings give the same result`(text: String) {
-        for form in [text, "\u{FEFF}" + text] {
-            #expect(read(form.utf8) == "a//😀#,] [1, 20]")
-            for (units, size) in [
-                (form.utf16.map(UInt32.init), 2), (form.unicodeScalars.map(\.value), 4),
-            ] {
-                for order in [Array(0..<size), (0..<size).reversed()] {
-                    let file = units.flatMap { unit in
-                        order.map { UInt8(truncatingIfNeeded: unit >> (8 * $0)) }
-                    }
-                    #expect(read(file) == "a//😀#,] [1, 20]")
-                }
-            }
+        let marked = "\u{FEFF}" + text
+        let littleEndian = marked.utf16.flatMap { [UInt8($0 & 0xFF), UInt8($0 >> 8)] }
+        let bigEndian = marked.utf16.flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }
+        for file in [Array(text.utf8), Array(marked.utf8), littleEndian, bigEndian] {
+            #expect(read(file) == "a//😀#,] [1, 20]")
         }
+    }
+
+    @Test(
+        arguments: [
+            [0x7B, 0, 0x7D, 0], [0, 0x7B, 0, 0x7D],
+            [0xFF, 0xFE, 0, 0, 0x7B, 0, 0, 0, 0x7D, 0, 0, 0],
+        ] as [[UInt8]])
+    func `another wide encoding is refused with the remedy`(file: [UInt8]) {
+        #expect(read(file).hasSuffix("save the file as UTF-8"))
     }
 
     @Test(arguments: [
@@ -51,7 +53,7 @@ import Testing
             "a comma or a closing brace is missing, at line 3, column 11"
         ),
         ("{“name”: 1}", "straight double quotes"), ("{\u{A0}}", "\\u{00A0}"),
-        ("{\n/*/", "a comment does not end, at line 2"), ("{\"a\\", "does not end"),
+        ("{\n/*/", "line 2, column 1: end the comment"), ("{\"a\\", "does not end"),
         (
             #"{"name": "", "Log_Level": 1}"#,
             #"misspelt: "Log_Level" is unknown; the nearest field is "log-level""#

@@ -52,7 +52,7 @@ struct Reading: Equatable {
             warnings.append("line \(line): \(text)")
         case .note(let text, let line), .skipped(let text, let line):
             warnings.append("line \(line): \(text)")
-        case .invalid(let text, let line): errors.append("line \(line): \(text)")
+        case .invalid(let text, let line, _): errors.append("line \(line): \(text)")
         }
     }
 

@@ -1,9 +1,10 @@
 import TenonCore
+import TenonTestTraits
 import TenonWire
 import Testing
 
 /// Random rules, compared with a reference that tries every rule for every key.
-@Suite struct AccessModelTests {
+@Suite(.needs(.optimisedEngine)) struct AccessModelTests {
     /// All keys of up to three bytes. The bytes 0x00 and 0xFF are the edges of prefix ranges.
     private static let keys: [Bytes] = {
         var (all, level) = ([Bytes()], [Bytes()])

@@ -39,14 +39,6 @@ import Testing
         #expect(order.applied(to: keyspace.options).tags == [.weight, .init(200)])
     }
 
-    @Test(arguments: [["paris"], []] as [[String]])
-    func `an order that sets or clears the cities needs their logic version`(cities: [String]) {
-        var order = keyspace.options
-        #expect(order.logicVersion == .aging)
-        order.onlyIn = cities
-        #expect(order.logicVersion == .combining)
-    }
-
     @Test func `older clients read quotaExceeded as diskFull`() throws {
         for refusal in [Refusal(.quotaExceeded, "full"), Refusal(.diskFull, "full")] {
             var writer = ByteWriter()

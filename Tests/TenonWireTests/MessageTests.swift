@@ -261,7 +261,11 @@ struct MessageTests {
 
     @Test func `hellos survive their encoding, and fields of later versions are skipped`() throws {
         let client = ClientHello(cluster: ClusterID(high: 9, low: 8), epoch: Epoch(2))
-        try expectGrowing(encoded { client.encode(to: &$0) }, client) { try ClientHello(from: $0) }
+        #expect(
+            try ClientHello(from: Bytes(encoded { client.encode(to: &$0) } + [1, 2])) == client)
+        var old = client
+        old.followsMerges = false
+        try expectGrowing(encoded { old.encode(to: &$0) }, old) { try ClientHello(from: $0) }
         let welcome = ServerWelcome(
             version: 1, cluster: ClusterID(high: 9, low: 8), node: NodeID(3), epoch: .first,
             clusterTime: Timestamp(123))
@@ -281,7 +285,7 @@ struct MessageTests {
         #expect(
             encoded { client.encode(to: &$0) }
                 == [7, 0, 7, 0] + [1, 0, 0, 0, 0, 0, 0, 0] + [2, 0, 0, 0, 0, 0, 0, 0]
-                + [3, 0, 0, 0, 0, 0, 0, 0] + [0, 0, 0, 0])
+                + [3, 0, 0, 0, 0, 0, 0, 0] + [0, 0, 0, 0, 5])
         let peer = encoded { Samples.peerHello.encode(to: &$0) }
         #expect(peer.count == 4 + 2 + 1 + 4 + 16 + 4 + 16 + 8 + 8 + 8 + 1 + 8 + 8)
         #expect(Array(peer[0..<11]) == [7, 0, 7, 0, 7, 0, 2, 2, 0, 0, 0])

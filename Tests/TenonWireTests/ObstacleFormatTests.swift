@@ -58,15 +58,14 @@ import Testing
         }
     }
 
-    @Test func `a forced order is the kind 26 before the order, and needs logic version 6`() {
+    @Test func `a forced order is the kind 26 before the order`() {
         let drain = DirectoryOrder.drain(node: "n1")
         #expect(encoded(DirectoryOrder.forced(drain).encode) == [26] + encoded(drain.encode))
-        #expect(RequestBody.direct(.forced(drain)).logicVersion == .judging)
     }
 
     @Test(arguments: [
         DirectoryOrder.forced(.drain(node: "n1")), .undrain(node: "n1"),
-        .dropKeyspace(name: "accounts"), .raiseLogic(to: .judging),
+        .dropKeyspace(name: "accounts"), .raiseLogic(to: .pagedTables),
     ])
     func `only drains, removals and moves can be forced, and only once`(order: DirectoryOrder) {
         var reader = ByteReader(encoded(DirectoryOrder.forced(order).encode))

@@ -26,6 +26,17 @@ struct ImportTests {
         #expect(server.isDisjoint(with: package.modules(for: "TenonDrills")))
         #expect(package.modules(for: "TenonMemory").isDisjoint(with: ["TenonServer", "TenonHTTP"]))
         #expect(server.isDisjoint(with: package.modules(for: "tenon-gateway")))
+        expectOnlyKnownFlags(in: package)
+    }
+
+    /// The users of the libraries get no unsafe flags, and no flag removes a check.
+    private func expectOnlyKnownFlags(in package: PackageDescription) {
+        let libraries = ["TenonClient", "TenonDrills", "TenonMemory"].flatMap(package.modules)
+        let flags = Set(package.targets.flatMap(\.unsafeFlags))
+        #expect(flags == ["-Onone", "-Xlinker", "-zrelro", "-znow"])
+        for target in package.targets where libraries.contains(target.name) {
+            #expect(target.unsafeFlags.isEmpty, "\(target.name)")
+        }
     }
 
     @Test("No source file imports what its layer forbids")
@@ -58,7 +69,8 @@ struct ImportTests {
             ("TenonNode", "TenonText"), ("TenonNode", "TenonChecker"), ("TenonRaft", "NIOCore"),
             ("TenonSimulator", "TenonClient"), ("TenonClient", "TenonAudit"),
             ("TenonClient", "Foundation"), ("TenonServer", "TenonDrills"), ("tenon", "TenonEtcd"),
-            ("tenon", "COpenSSL"), ("Unknown", "TenonCore"),
+            ("tenon", "COpenSSL"), ("tenon", "Foundation"), ("TenonDrillSuite", "Foundation"),
+            ("Unknown", "TenonCore"),
         ])
     func forbidden(module: String, other: String) {
         #expect(!Layer.allows(module, toImport: other))
@@ -91,11 +103,23 @@ struct PackageDescription: Decodable {
         var name: String
         var type: String
         var dependencies: [[String: [JSONName?]]]
+        var settings: [Setting]
+
+        /// The flags that the manifest passes straight to the compiler or the linker.
+        var unsafeFlags: [String] { settings.flatMap { $0.kind.unsafeFlags?["_0"] ?? [] } }
 
         /// The targets and products that this one declares.
         var dependencyNames: [String] {
             dependencies.flatMap { $0.values.compactMap { $0.first??.text } }
         }
+    }
+
+    struct Setting: Decodable {
+        struct Kind: Decodable {
+            var unsafeFlags: [String: [String]]?
+        }
+
+        var kind: Kind
     }
 
     /// A name, or a part of a dependency that is none (a condition).

@@ -37,8 +37,10 @@ enum Layer: String, CaseIterable {
         }
         return switch other {
         case "COpenSSL": ["TenonSecurity", "TenonKeys", "TenonAuthority"].contains(module)
-        // The other layers get by with FoundationEssentials, which needs no Unicode tables.
-        case "Foundation": layer == .tools || layer == .testing
+        // One such import links 38 MB of Unicode tables. Only generated code may have it.
+        case "Foundation", "FoundationInternationalization", "FoundationNetworking",
+            "FoundationXML":
+            module == "TenonEtcdMessages"
         default: true
         }
     }

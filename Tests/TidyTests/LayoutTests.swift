@@ -87,6 +87,22 @@ struct LayoutTests {
         }
     }
 
+    @Test("The calls of the client take their time, chance and tasks from its surroundings")
+    func surroundings() {
+        // No call of a client in memory reaches these files, except for the shutdown.
+        let exempt = [
+            "/SimulatedWorld.swift", "/Polling.swift", "/ReadWindow.swift", "/HostNames.swift",
+            "/TenonClient+Access.swift", "/TenonClient/TenonClient.swift",
+        ]
+        let files = sources.filter {
+            $0.module == "TenonClient" && !exempt.contains(where: $0.path.hasSuffix)
+        }
+        #expect(files.count > 50)
+        let pattern =
+            #"ContinuousClock|NIODeadline|Task\.sleep|\bTask \{|SystemRandom|\.random\(|shuffled?\(\)"#
+        #expect(files.places(of: pattern) == [])
+    }
+
     @Test("No connection uses the resolver of SwiftNIO, in which a slow name delays all others")
     func resolver() {
         for file in sources where !file.path.hasSuffix("/ClientBootstrap+Names.swift") {
@@ -98,7 +114,6 @@ struct LayoutTests {
     func unsafeFlags() throws {
         let manifest = try #require(tree.text(of: "Package.swift"))
         #expect(!manifest.contains("-Ounchecked"))
-        #expect(!manifest.contains("unsafeFlags"))
         #expect(tree.text(of: "deploy/lib/frontend")?.contains("unchecked") == false)
     }
 

@@ -21,6 +21,12 @@ struct OutputTests {
         }
     }
 
+    @Test func `no command has a flag --json of its own`() {
+        for place in tools.places(of: #"var json(: Bool)? = false"#) {
+            Issue.record("\(place): use Output")
+        }
+    }
+
     @Test func `the gateway escapes what it prints`() {
         let gateway = SourceTree.sources.filter { $0.path.hasPrefix("Sources/Gateway/") }
         for place in gateway.places(of: #"(?<![.\w])print\((?!TerminalText|$)"#) {

@@ -7,29 +7,16 @@ export TENON_STRICT=${TENON_STRICT:-1}
 PYTHONPATH=$(realpath -m "${BASH_SOURCE[0]%/*}/../../Tests/Support")${PYTHONPATH:+:$PYTHONPATH}
 export PYTHONPATH PYTHONDONTWRITEBYTECODE=1
 
-# The flags of every optimised build, so that tests and benchmarks run the program of the package.
+# The flags of the release command in Docs/Guides/Install.md. TidyTests compares the two.
 # With Swift's runtime inside the program, calls to it take no detour through the dynamic linker.
-release_flags=(--configuration release --static-swift-stdlib --disable-local-rpath
-    -Xlinker -z -Xlinker relro -Xlinker -z -Xlinker now)
-# Debug information changes no instruction. TENON_DEBUG_INFO=1 adds it, as deploy/package does.
+release_flags=(-c release --static-swift-stdlib --disable-local-rpath)
+# Debug information changes no instruction. TENON_DEBUG_INFO=1 keeps it, as deploy/package does.
 [ "${TENON_DEBUG_INFO:-0}" = 1 ] || release_flags+=(-debug-info-format none)
-
-frontend=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/frontend
-
-# Sets `frontend_flags`, with which a build uses the script `frontend`. $@ are flags of swiftc.
-use_frontend() {
-    # The driver would look for the toolchain's libraries beside the script.
-    local resources
-    resources=$(swiftc -print-target-info "$@" | awk -F '"' '$2 == "runtimeResourcePath" { print $4 }')
-    frontend_flags=(-Xswiftc -driver-use-frontend-path -Xswiftc "$frontend"
-        -Xswiftc -resource-dir -Xswiftc "$resources")
-}
 
 # Builds the product $1 for a release, and sets `built` to its path. $2… are further flags.
 build_product() {
     require_build_tools
-    use_frontend -static-stdlib
-    local flags=(--package-path "$root" "${release_flags[@]}" "${frontend_flags[@]}" "${@:2}")
+    local flags=(--package-path "$root" "${release_flags[@]}" "${@:2}")
     build "$1" "${flags[@]}" --product "$1"
     built=$(swift build "${flags[@]}" --show-bin-path)/$1
 }
@@ -42,10 +29,10 @@ one_run_each=(-Xswiftc -wmo -Xswiftc -num-threads -Xswiftc 2 -Xswiftc -disable-b
 cheapest=("${one_run_each[@]}" -debug-info-format none -Xswiftc -use-ld=lld
     -Xswiftc -Xfrontend -Xswiftc -enable-single-module-llvm-emission)
 
-# The quick build optimises nothing. deploy/try and the default deploy/test share it, so it has the
-# trait that the tests need. Different flags would compile everything again.
+# The quick build optimises nothing. deploy/try and the default deploy/test share it.
+# Different flags would compile everything again.
 quick=.build-quick
-quick_flags=(--scratch-path "$quick" --traits PlantedFaults "${cheapest[@]}")
+quick_flags=(--scratch-path "$quick" "${cheapest[@]}")
 
 # Builds the product $1 in the quick build, and sets `built` to its path.
 build_quickly() {
@@ -95,7 +82,7 @@ require_jdk() { command -v javac > /dev/null || require_packages default-jdk-hea
 
 require_build_tools() {
     require_swift
-    require_packages libexpat1-dev liblz4-dev libssl-dev pkg-config
+    require_packages libcurl4-openssl-dev libexpat1-dev liblz4-dev libssl-dev pkg-config
 }
 
 # Installs Debian packages that are missing; asks for the lists of packages only when it must.

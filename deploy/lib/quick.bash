@@ -1,16 +1,8 @@
 # shellcheck shell=bash
 # The default plan of deploy/test. It adds tests to the unoptimised build of deploy/try.
-# An unoptimised engine is many times slower, so the plan omits the tests that compute for long.
+# An unoptimised engine is many times slower, so the tests that compute for long skip themselves.
 
 readonly quick_modules=(Core Raft Log Store Placement Wire KV Directory Text Client Memory)
-# The test files that compute for long without optimisation. A test's identifier names its file.
-slow_tests='Raft.*/(RandomSchedule|SurvivalBruteForce|WitnessSurvival|WrongMessage)'
-slow_tests+='|Log.*/(Log(Crash|Encryption|Model|Pieces)|SegmentAudit|TornSegmentStart)'
-slow_tests+='|Store.*/(Garbage|MemtableTree|MiddleKey|SteadyWrites|Store(Behaviour|Crash|Model))'
-slow_tests+='|KV.*/(Bound|ChangeMap|Model|ReadCost|SlicedFlush|WriteCost)'
-slow_tests+='|Placement.*/(Copyset|Host|LoadBalance)|Directory.*/OrderProperty|Wire.*/AccessModel'
-slow_tests+='|Client.*/(Reach|RollCall)'
-readonly slow_tests="^Tenon($slow_tests)Tests\\.swift"
 
 # Prints the file $2 of the test target $1, and the target's files without tests, for TENON_TESTS.
 with_support() {
@@ -34,27 +26,21 @@ build_quick() {
     done
 }
 
-quick_waiting() {
-    step "test the client" run_tests "${quick:?}" --filter "${waiting:?}" --skip "$slow_tests"
-    TENON_BINARY=${root:?}/$quick/debug/tenon \
-        step "kill the leader of three nodes" run_tests "$quick" --filter "${processes:?}"
-}
-
-quick_computing() {
-    yield_processors
-    step "test the engine and the source tree" \
-        run_tests "$quick" --skip "$processes" --skip "$waiting" --skip "$slow_tests"
+# These tests run as under a plain `swift test`: in one process, with the program of their build.
+# No lane yields the processors, because it would then never end beside other busy programs.
+quick_swift_tests() {
+    unset TENON_BINARY TENON_SLOW_TESTS
+    step "test the engine, the client and a failover" run_tests "${quick:?}"
 }
 
 quick_simulation() {
-    yield_processors
     step "simulate a cluster under faults" "$quick/debug/tenon-sim" run --scenario bench --seed 1
 }
 
 test_quickly() {
     step "lint the changed files" deploy/lint --changed
     step "build the tests and the simulator" build_quick
-    side_by_side quick_waiting quick_computing quick_simulation
+    side_by_side quick_swift_tests quick_simulation
 }
 
 name_omissions() {
@@ -62,7 +48,7 @@ name_omissions() {
 
 Only deploy/test --all runs:
 - the lint of unchanged files
-- the long random and exhaustive tests of the engine and the client: see deploy/lib/quick.bash
+- the long random and exhaustive tests of the engine and the client: their log says "skipped"
 - $(omitted_targets | paste --serial --delimiters ' ' | fold --spaces --width 96 | sed '2,$s/^/  /')
 - the release program: EndToEndTests, drills, the documents' commands, HTTP, etcd and golden files
 - the simulator: sweeps, known failures and planted faults

@@ -6,12 +6,20 @@ readonly whole_modules=("${one_run_each[@]:?}" -Xswiftc -gline-tables-only)
 
 # The checked build has an optimised engine with all invariants and planted faults.
 readonly checked=.build-checked
+frontend=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/frontend
+
+# Also run the tests with the trait `.needs(.optimisedEngine)`.
+export TENON_SLOW_TESTS=1
 
 # Runs `swift $1` on the checked build. Different flags would compile everything again.
 swift_checked() {
-    use_frontend
-    tuned_swift "$1" "${whole_modules[@]}" --traits PlantedFaults --scratch-path "$checked" \
-        "${frontend_flags[@]:?}" --explicit-target-dependency-import-check error "${@:2}"
+    # The driver would look for the toolchain's libraries beside the script `frontend`.
+    local resources
+    resources=$(swiftc -print-target-info | awk -F '"' '$2 == "runtimeResourcePath" { print $4 }')
+    tuned_swift "$1" "${whole_modules[@]}" --scratch-path "$checked" \
+        -Xswiftc -driver-use-frontend-path -Xswiftc "$frontend" \
+        -Xswiftc -resource-dir -Xswiftc "$resources" \
+        --explicit-target-dependency-import-check error "${@:2}"
 }
 
 # Runs tests of the build in the folder $1, and fails if no test matches the filters.

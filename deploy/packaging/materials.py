@@ -1,6 +1,8 @@
 """Writes the list of materials (CycloneDX) and the copyright file of a build.
 
-usage: materials.py ROOT CHECKOUTS VERSION FOLDER
+usage: materials.py ROOT CHECKOUTS VERSION FOLDER [PACKAGE...]
+
+The packages are those that libcurl needs, which the image contains.
 """
 
 import json
@@ -13,7 +15,7 @@ import sys
 # The shared libraries, by their Debian packages.
 LIBRARIES = {
     "libc6": "LGPL-2.1-or-later", "libssl3": "Apache-2.0", "liblz4-1": "BSD-2-Clause",
-    "libexpat1": "MIT",
+    "libexpat1": "MIT", "libcurl4": "curl",
     "libstdc++6": "GPL-3.0-or-later WITH GCC-exception-3.1",
     "libgcc-s1": "GPL-3.0-or-later WITH GCC-exception-3.1",
 }
@@ -66,6 +68,15 @@ def library(name):
     sys.exit(f"package: neither {name} nor {name}t64 is installed: install one of them")
 
 
+def library_of_curl(name: str) -> dict[str, object]:
+    """Points to the package's own notice, because the libraries differ between systems."""
+    native = output("dpkg", "--print-architecture").strip()
+    version = output("dpkg-query", "--show", "--showformat=${Version}", f"{name}:{native}")
+    purl = f"pkg:deb/{platform.freedesktop_os_release()['ID']}/{name}@{version}"
+    return {"type": "library", "name": name, "version": version, "purl": purl,
+            "licenses": [{"license": {"name": f"see /usr/share/doc/{name}/copyright"}}]}
+
+
 def copyright_text(linked, checkouts):
     lines = [
         "Copyright 2026 The Tenon authors.",
@@ -80,17 +91,20 @@ def copyright_text(linked, checkouts):
     return "\n".join(lines) + "\n"
 
 
-def main(root, checkouts, version, folder):
+def main(root, checkouts, version, folder, curl_packages):
     pins = json.loads((root / "Package.resolved").read_text())["pins"]
     linked = [package(pin, checkouts) for pin in pins] + [runtime()]
     tenon = component("tenon", version, "Apache-2.0", f"pkg:generic/tenon@{version}")
+    libraries = [library(name) for name in LIBRARIES] + [
+        library_of_curl(name) for name in curl_packages
+        if name.removesuffix("t64") not in LIBRARIES]
     materials = {
         "bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1,
         "metadata": {"component": tenon | {"type": "application"}},
-        "components": linked + [library(name) for name in LIBRARIES]}
+        "components": linked + libraries}
     (folder / "materials.cdx.json").write_text(json.dumps(materials, indent=2) + "\n")
     (folder / "copyright").write_text(copyright_text(linked, checkouts))
 
 
 if __name__ == "__main__":
-    main(*map(pathlib.Path, sys.argv[1:3]), sys.argv[3], pathlib.Path(sys.argv[4]))
+    main(*map(pathlib.Path, sys.argv[1:3]), sys.argv[3], pathlib.Path(sys.argv[4]), sys.argv[5:])

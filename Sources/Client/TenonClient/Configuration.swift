@@ -58,8 +58,8 @@ extension TenonClient {
         /// Returns whether a transaction's closure must run again although nothing has conflicted.
         /// The client asks once before each commit. Only tests in memory set this.
         package var rerunsClosure: (@Sendable () -> Bool)?
-        /// The way to the nodes; nil for sockets.
-        package var transport: (any Transport)?
+        /// The world of a test in memory; nil for real sockets and real time.
+        package var world: (any SimulatedWorld)?
 
         /// Makes the client act as the principal of a service token from
         /// `tenon access token create`. The client still needs a certificate.

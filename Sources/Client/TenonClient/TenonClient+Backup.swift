@@ -13,7 +13,7 @@ extension TenonClient {
             let newest = try await directory(deadline: deadline)
             if newest.version >= version { return newest }
             // Nodes do not announce new directories to clients. The deadline ends this loop.
-            try? await Task.sleep(for: .milliseconds(50))
+            try? await surroundings.pause(.milliseconds(50))
         }
     }
 

@@ -8,11 +8,6 @@ extension TenonClient {
         async throws(TenonError) -> Clearance
     {
         let deadline = deadline(after: nil)
-        guard try await directory(deadline: deadline).logic.inForce >= .aging else {
-            throw TenonError(
-                .invalid, .notApplied,
-                "the access rules of a gateway need logic version 4: run `tenon upgrade finish`")
-        }
         let keyspace = keyspace(name)
         guard let tablet = try await keyspace.tablets(deadline).first else {
             throw keyspace.noTablet

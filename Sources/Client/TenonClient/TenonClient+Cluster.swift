@@ -46,7 +46,7 @@ extension TenonClient {
         return list.values
     }
 
-    /// Requests all keyspaces and replicas, without keys. The node must know logic version 5.
+    /// Requests all keyspaces and replicas, without keys.
     package func layout(of node: NodeID) async throws(TenonError) -> Directory {
         try await observation(.layout, of: node).value()
     }
@@ -87,15 +87,6 @@ extension TenonClient {
         -> Timestamp
     {
         try order.check()
-        // An older node could not read the order.
-        if case .access(.safeguard(let own)) = order,
-            try await describeAtLeader().logic.inForce < own.logicVersion
-        {
-            throw TenonError(
-                .invalid, .notApplied,
-                "safeguards need logic version \(own.logicVersion): run `tenon upgrade finish`"
-            )
-        }
         let deadline = deadline(after: timeout)
         for _ in 0..<TenonClient.conflictsMax {
             let answer = try await perform(

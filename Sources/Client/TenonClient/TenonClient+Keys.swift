@@ -6,7 +6,6 @@ extension TenonClient {
     /// Returns the keys for a backup: at least one for each keyspace that is not destroyed, or none
     /// if the cluster is not encrypted.
     package func backupKeys() async throws(TenonError) -> [KeyRecord] {
-        // A node of an older release cannot read the request.
         guard try await describeAtLeader().encryption != nil else { return [] }
         try await direct(.key(.enrolAgent))
         return try await keys(.forBackup)

@@ -31,7 +31,7 @@ extension TenonClient {
         {
             if copy.version >= version { return true }
             // Nodes do not announce new directories to clients. The deadline ends this loop.
-            try? await Task.sleep(for: .milliseconds(20))
+            try? await surroundings.pause(.milliseconds(20))
         }
         return false
     }

@@ -10,7 +10,8 @@
 //
 // - Calls of tasks, on any thread, through ``Keyspace`` and ``TenonClient``.
 // - Frames from nodes: welcomes, answers, refusals and directories.
-// - The monotonic clock. The wall clock only checks the dates of certificates.
+// - The monotonic clock and random numbers, through ``Surroundings``. The wall clock only checks
+//   the dates of certificates.
 //
 // ## Outputs
 //
@@ -63,7 +64,7 @@ public final class TenonClient: Sendable {
     public let taskExecutor: any TaskExecutor
     let loop: ClientLoop
     let configuration: Configuration
-    let transactionSessions = TransactionSessions()
+    let transactionSessions: TransactionSessions
     let endpoints: [Endpoint]
     private let timeout: TimeSpan
     /// Whether the event loop comes from ``ClientThreads``, not from the creator of the client.
@@ -99,12 +100,13 @@ public final class TenonClient: Sendable {
         timeout = TimeSpan(configuration.timeout)
         let folder = configuration.certificateFolder(for: endpoints)
         let certificates = try folder.map(ClientCertificates.init)
-        let shared = shared ?? configuration.eventLoopGroup?.next()
+        let shared =
+            configuration.world?.eventLoop ?? shared ?? configuration.eventLoopGroup?.next()
         isLoopBorrowed = shared == nil
-        var random = SystemRandomNumberGenerator()
         loop = try ClientLoop(
             endpoints: endpoints, configuration: configuration, certificates: certificates,
-            eventLoop: shared ?? ClientThreads.borrow(), seed: random.next())
+            eventLoop: shared ?? ClientThreads.borrow())
+        transactionSessions = TransactionSessions(loop.surroundings)
         taskExecutor = loop.executor
     }
 
@@ -166,7 +168,7 @@ public final class TenonClient: Sendable {
 
     /// Returns the deadline of a call that begins now.
     func deadline(after timeout: Duration?) -> Instant {
-        ClientLoop.now + (timeout.map { TimeSpan($0) } ?? self.timeout)
+        now + (timeout.map { TimeSpan($0) } ?? self.timeout)
     }
 }
 

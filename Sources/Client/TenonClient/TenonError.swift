@@ -57,6 +57,14 @@ public struct TenonError: Error, Hashable, Sendable {
         case unknown
     }
 
+    /// A cause within a ``Kind``, to which Tenon's own programs react.
+    package enum Reason: Hashable, Sendable {
+        /// For ``Kind/invalid``: a tablet has refused the idempotency key.
+        case keyConflict(WriteFingerprint.Conflict)
+        /// For ``Kind/historyGone``: a recovery, a restore or a drop has replaced the history.
+        case historyReplaced
+    }
+
     /// The cause.
     public let kind: Kind
     /// Whether the failed write may have taken effect.
@@ -73,6 +81,8 @@ public struct TenonError: Error, Hashable, Sendable {
     /// The key whose condition, bound or unique rule has stopped a transaction's closure, or a call
     /// of ``Keyspace/apply(if:then:timeout:)``; nil for other errors.
     public var failedKey: Bytes?
+    /// The more exact cause; nil for most errors.
+    package private(set) var reason: Reason?
 
     /// Creates an error, for example in a test.
     public init(
@@ -87,6 +97,20 @@ public struct TenonError: Error, Hashable, Sendable {
         self.retryAfter = retryAfter
     }
 
+    /// Creates the error for a write that a tablet has refused with `text`. The text of a conflict
+    /// is part of the stored outcome, so nodes of all releases send the same one.
+    package init(refusal text: String) {
+        self.init(.invalid, .notApplied, text)
+        reason = WriteFingerprint.Conflict(rawValue: text).map(Reason.keyConflict)
+    }
+
+    /// Returns this error with its ``reason``.
+    package func because(_ reason: Reason?) -> TenonError {
+        var error = self
+        error.reason = reason
+        return error
+    }
+
     /// Returns this error with its ``failedKey``.
     func naming(_ key: Bytes?) -> TenonError {
         var error = self
@@ -99,6 +123,7 @@ public struct TenonError: Error, Hashable, Sendable {
     /// The same error after an attempt that may have taken effect.
     var withUnknownOutcome: TenonError {
         TenonError(kind, .unknown, message, current: current, at: at, retryAfter: retryAfter)
+            .because(reason)
     }
 }
 

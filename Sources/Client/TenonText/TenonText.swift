@@ -37,6 +37,13 @@
 /// The reason why a command or a request cannot use its input.
 package struct InputError: Error, CustomStringConvertible {
     package let description: String
+    /// Whether the text names an option that can read the input, so that no other advice is needed.
+    package private(set) var namesOption = false
 
     package init(_ description: String) { self.description = description }
+
+    package init(namingOption description: String) {
+        self.description = description
+        namesOption = true
+    }
 }

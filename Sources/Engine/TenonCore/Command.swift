@@ -34,8 +34,7 @@ package enum Operation: Hashable, Sendable {
     case contentDigest
     /// Sets a key's value inside a transaction. The value expires after `lifetime` (Rule S12).
     case putExpiring(key: Bytes, value: Bytes, lifetime: TimeSpan)
-    /// Sets the value of a new key inside a transaction, after all other steps (Rule S15). Needs
-    /// ``LogicVersion/judging``.
+    /// Sets the value of a new key inside a transaction, after all other steps (Rule S15).
     case append(AppendedKey, value: Bytes)
     /// Adds to a key's number inside a transaction. In the list `then`, a failed addition counts as
     /// a failed condition.
@@ -83,8 +82,7 @@ package struct Transaction: Hashable, Sendable {
     /// The conditions, each on one key.
     package var conditions: [KeyCondition]
     /// The ranges that the transaction has scanned, in order and without overlaps. They are a
-    /// further condition: only the keys of ``conditions`` may have a value there. Ranges need
-    /// ``LogicVersion/aging``.
+    /// further condition: only the keys of ``conditions`` may have a value there.
     package var scanned: [KeyInterval]
     /// Writes and gets, which run in order if all conditions hold.
     package var then: [Operation]

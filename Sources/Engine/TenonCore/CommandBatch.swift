@@ -3,11 +3,11 @@
 ///
 /// Layout:
 ///
-///     logic version 2 · reserved 2 · command count 4 · base timestamp 8 · (length 4 · command)…
+///     cluster version 2 · reserved 2 · command count 4 · base timestamp 8 · (length 4 · command)…
 ///
 /// Command i, counted from 0, has the version base + i.
 package struct CommandBatch: Sendable {
-    package let logicVersion: LogicVersion
+    package let clusterVersion: ClusterVersion
     package let count: Int
     package let base: Timestamp
     private let payload: [UInt8]
@@ -17,7 +17,7 @@ package struct CommandBatch: Sendable {
     /// Reads the header. ``commandReaders()`` reads the commands.
     package init(payload: [UInt8]) throws(DecodingError) {
         var reader = ByteReader(payload)
-        logicVersion = try reader.identifier(LogicVersion.self)
+        clusterVersion = try reader.identifier(ClusterVersion.self)
         guard try reader.uint16() == 0 else { throw .malformed("reserved bytes of an entry") }
         count = try reader.count("commands", itemBytes: 6, atMost: Limits.entryCommandsMax)
         base = try reader.identifier(Timestamp.self)
@@ -82,11 +82,11 @@ package struct CommandBatchBuilder: Sendable {
     /// Empty until the first command, because the log keeps the whole allocation of a payload.
     private var writer = ByteWriter()
     package private(set) var count = 0
-    /// The logic version that the entry will name.
-    package var logicVersion: LogicVersion
+    /// The cluster version that the entry will name.
+    package var clusterVersion: ClusterVersion
 
-    package init(logicVersion: LogicVersion = .first) {
-        self.logicVersion = logicVersion
+    package init(clusterVersion: ClusterVersion = .first) {
+        self.clusterVersion = clusterVersion
     }
 
     package var isEmpty: Bool { count == 0 }
@@ -132,7 +132,7 @@ package struct CommandBatchBuilder: Sendable {
     /// Removes and returns the payload. The commands get consecutive versions from `base` on.
     package mutating func finish(base: Timestamp) -> [UInt8] {
         if isEmpty { writer.zeros(CommandBatch.headerBytes) }
-        writer.patch(uint32: UInt32(logicVersion.rawValue), at: 0)
+        writer.patch(uint32: UInt32(clusterVersion.rawValue), at: 0)
         writer.patch(uint32: UInt32(count), at: 4)
         writer.patch(uint64: base.rawValue, at: 8)
         count = 0

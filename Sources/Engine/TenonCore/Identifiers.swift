@@ -124,29 +124,32 @@ public struct KeyspaceID: NumericIdentifier {
 }
 
 /// The version of the logic by which all replicas apply an entry (Rule S6).
-@usableFromInline package struct LogicVersion: NumericIdentifier {
+@usableFromInline package struct ClusterVersion: NumericIdentifier {
     @usableFromInline package let rawValue: UInt16
     @inlinable package init(_ rawValue: UInt16) { self.rawValue = rawValue }
     /// The version of release 0.1. It is never in force, but the logs of a migrated folder still
     /// have such entries (Rule U2).
-    package static let migrated = LogicVersion(1)
+    package static let migrated = ClusterVersion(1)
     /// The version of release 0.1.0.
-    package static let first = LogicVersion(2)
+    package static let first = ClusterVersion(2)
     /// Adds the requests and records of backups, the command `raiseSessionFloor`, and a follower's
     /// report of a backlog in its log.
-    @inlinable package static var backups: Self { LogicVersion(3) }
+    @inlinable package static var backups: Self { ClusterVersion(3) }
     /// Adds table format 2, the request `compact`, lifetimes that reads and additions can see, and
     /// scans in transactions.
-    @inlinable package static var aging: Self { LogicVersion(4) }
+    @inlinable package static var ttlRows: Self { ClusterVersion(4) }
     /// Adds range deletions in transactions over tablets, merges that copy lifetimes beside the
     /// values, and closed keyspaces.
-    @inlinable package static var combining: Self { LogicVersion(5) }
+    @inlinable package static var rangeTransactions: Self { ClusterVersion(5) }
     /// Adds the reports of progress and space by which nodes are judged, the obstacles of moves,
     /// forced orders, paged tables, and appends.
-    @inlinable package static var judging: Self { LogicVersion(6) }
+    @inlinable package static var pagedTables: Self { ClusterVersion(6) }
     /// Adds the rules and records that keep default settings safe: see the table of versions in
     /// `Docs/Guides/Upgrade.md`.
-    @inlinable package static var safeDefaults: Self { LogicVersion(7) }
+    @inlinable package static var safeDefaults: Self { ClusterVersion(7) }
+    /// The oldest version with which a cluster runs. Older versions remain only in stored data,
+    /// which a migration raises to this version (Rule U3).
+    @inlinable package static var oldestLive: Self { pagedTables }
     /// The newest version that this build knows. Only a new cluster begins with this version. In
     /// any other cluster, an operator raises the version (Rule U1).
     package static let newest = safeDefaults

@@ -1,7 +1,7 @@
 /// The settings of a keyspace that change the effect of a command (Rule H1).
 ///
 /// The leader adds the terms to each command. So all replicas agree on them, and neither a snapshot
-/// nor a split has to carry them. Terms need ``LogicVersion/aging``.
+/// nor a split has to carry them.
 package struct LifeCycleTerms: Hashable, Sendable {
     /// The default lifetime in milliseconds, and ``heldBit``. One number keeps plain puts cheap.
     private let bits: UInt64

@@ -40,7 +40,8 @@
             case .sideRequestsUnbounded, .sessionsUnshared, .locksUnshared, .refusedPartAwaited,
                 .memoryExcessIgnored, .fullDiskRefusesTransactions, .comparisonLosesHistory:
                 true
-            case .fullFollowerTakesEntries, .countedReadDropsBlocks: true
+            case .fullFollowerTakesEntries, .countedReadDropsBlocks, .undeliveredAnswersUncounted:
+                true
             case .admissionOff, .principalsShareQueue, .weightIgnored, .rateUndivided,
                 .remoteSizesIgnored, .snapshotsUnpaced:
                 true
@@ -59,7 +60,7 @@
             case .approvalFitsNamesake, .agentApprovedByOne: true
             case .heldHistoryEnds, .gatewayUnrecognised, .coverIgnored, .anybodyBreaksGlass: true
             case .lostRulesGuessed: true
-            case .scanRestartsTablet, .oldReadersIgnored: true
+            case .scanRestartsTablet: true
             case .timeNeedsMostClocks, .timeWaitsForClocks, .oneNodeMovesTime: true
             case .copyRemovedEarly, .foundersNotSaved, .missingVoterNotTold: true
             case .liftEndsEarly, .liftRepeated, .lateTargetChangesRule, .unseenVoterIgnored: true
@@ -77,7 +78,7 @@
             case .mergeKeepsOwnOutcome, .keyRunsOtherWrite: true
             case .waitingAmountsNotFlushed, .readInsidePool, .lostVoteCountsAsNo: true
             case .unanimityAssumed, .commitSettledEarly, .collectorAwaited: true
-            case .earlyVoteFitsAnyList, .briefBeforeUpgrade: true
+            case .earlyVoteFitsAnyList: true
             case .recoveryKeyUnguarded, .laterKeysNotWrapped, .pruningIgnoresExports: true
             case .exportCountsAtOnce, .wrappedKeysOutliveDestruction: true
             case .backupKeepsDamagedBase, .restoredVersionsGoBack: true
@@ -88,6 +89,7 @@
                 .backupKeyOnOneNode:
                 true
             case .repeatedAppendRefused, .resetBeforeRecord, .identityMigratedFirst: true
+            case .migrationAwaitsMajority, .migrationTrustsOldMembers: true
             default: false
             }
         }

@@ -1,4 +1,4 @@
-/// Whether `fault` is planted in this process. Always `false` without the trait `PlantedFaults`.
+/// Whether `fault` is planted in this process. Always `false` in an ordinary release build.
 @inlinable
 @inline(__always)
 package func isPlanted(_ fault: PlantedFault) -> Bool {

@@ -1,8 +1,9 @@
 /// A rule that the engine breaks on purpose, to prove that a check detects the violation.
 ///
-/// The code that keeps a rule contains `if isPlanted(.fault)`. Without the package trait
-/// `PlantedFaults`, ``isPlanted(_:)`` is always `false`, and the optimizer removes the guarded
-/// code. With the trait, `tenon-sim … --plant NAME` plants one fault in the whole process.
+/// The code that keeps a rule contains `if isPlanted(.fault)`. In an ordinary release build,
+/// ``isPlanted(_:)`` is always `false`, and the optimizer removes the guarded code. In a debug
+/// build, or with the package trait `PlantedFaults`, `tenon-sim … --plant NAME` plants one fault in
+/// the whole process.
 @usableFromInline
 package enum PlantedFault: Sendable {
     // TenonRaft
@@ -316,8 +317,6 @@ package enum PlantedFault: Sendable {
     case collectorAwaited
     /// An early vote counts although it is for another list of participants (Rule S10).
     case earlyVoteFitsAnyList
-    /// A leader sends brief votes, although older nodes may still run (Rule U1).
-    case briefBeforeUpgrade
     /// A tablet does not keep its no vote in the session table (Rule S10).
     case sessionForgetsNo
     /// A yes vote does not lock the keys that the transaction only reads (Rule S10).
@@ -416,13 +415,13 @@ package enum PlantedFault: Sendable {
     case mergeKeepsOwnOutcome
     /// A source hands its keys over while a transaction is open (Rule M4).
     case mergeWhileOpen
-    /// A source leaves out the lifetimes that clients write during the copy (Rule M9).
+    /// A source leaves out the lifetimes that clients write during the copy (Rule M8).
     case mergeMissesLateLifetimes
-    /// Each merge gives the lifetime of a replaced value another row (Rule M9).
+    /// Each merge gives the lifetime of a replaced value another row (Rule M8).
     case mergeRenewsPastLifetimes
-    /// A frozen source searches its store for the last changes (Rule M9).
+    /// A frozen source searches its store for the last changes (Rule M8).
     case frozenSourceSearches
-    /// A backup's walk through lifetimes or range deletions continues after a merge (Rule M9).
+    /// A backup's walk through lifetimes or range deletions continues after a merge (Rule M8).
     case backupKeepsPosition
     /// A recovery counts a merged tablet as a tablet that loses writes (Rule M6).
     case mergedTabletCountsAsLost
@@ -434,8 +433,6 @@ package enum PlantedFault: Sendable {
     case scanCrossesSeam
     /// A scan whose border has vanished reads the merged tablet from its start (Rule M7).
     case scanRestartsTablet
-    /// Tablets merge while a client from before logic version 5 relies on their border (Rule M8).
-    case oldReadersIgnored
     /// The receiver's history floor also applies to the readers of the source (Rule M5).
     case mergeEndsHistory
     /// A source is removed while a replica of the receiver lacks the merge (Rule M6).
@@ -462,6 +459,8 @@ package enum PlantedFault: Sendable {
     case fullFollowerTakesEntries
     /// A read drops its counted blocks if other reads have filled the memory (Rule Q7).
     case countedReadDropsBlocks
+    /// The answers of a visit count for their clients only when they are delivered (Rule Q7).
+    case undeliveredAnswersUncounted
     /// A full disk refuses transactions that only delete (Rule L6).
     case fullDiskRefusesTransactions
     /// The history floor passes the digests of a scheduled comparison (Rule S5).
@@ -516,10 +515,14 @@ package enum PlantedFault: Sendable {
     case wrappedKeysOutliveDestruction
     /// A backup gets a key that only one node has saved (Rule K4).
     case backupKeyOnOneNode
-    /// A new program writes entries of its newest logic version at once (Rule U1).
+    /// A new program writes entries of its newest cluster version at once (Rule U1).
     case newestLogicAtOnce
     /// A migration replaces the folder's identity before its copy of the directory (Rule U2).
     case identityMigratedFirst
+    /// A migration begins as soon as a majority of the members runs the new program (Rule U3).
+    case migrationAwaitsMajority
+    /// A migration counts the members of an outdated copy of the directory (Rule U3).
+    case migrationTrustsOldMembers
     /// The agent of a backup leaves out a page, and asks no second replica (Rule B1).
     case backupSkipsPage
     /// The agent of a backup builds on a damaged round (Rule B5).

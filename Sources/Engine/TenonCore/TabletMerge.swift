@@ -73,7 +73,7 @@ package enum MergeObstacle: UInt8, Hashable, Sendable {
     case oldScan = 2
     case manySessions = 3
     case manySeams = 4
-    /// A client from before logic version 5 relies on the borders (Rule M8). Needs that version.
+    /// Only from older nodes and in their logs: an old client has relied on the borders.
     case oldClient = 9
 
     /// Layout: reason 1.

@@ -9,7 +9,7 @@
 /// 3. The leader proposes the value as the payload of the log entry that splits the tablet.
 package struct TabletSplit: Hashable, Sendable {
     /// The version of the logic by which all replicas apply the entry (Rule S6).
-    package var logicVersion: LogicVersion
+    package var clusterVersion: ClusterVersion
     package var tablet: TabletID
     /// The generation of the key range for which the split was planned. The split raises this
     /// number by 1.
@@ -30,7 +30,7 @@ package struct TabletSplit: Hashable, Sendable {
         tablet: TabletID, generation: Generation, configuration: Generation, at: Bytes,
         newTablet: TabletID, members: [Member], acknowledgement: Acknowledgement = .majority
     ) {
-        logicVersion = .first
+        clusterVersion = .first
         self.tablet = tablet
         self.generation = generation
         self.configuration = configuration
@@ -48,10 +48,10 @@ package struct TabletSplit: Hashable, Sendable {
 
     /// Layout:
     ///
-    ///     logic version 2 · reserved 2 · tablet 8 · generation 8 · configuration 8 · new tablet 8 ·
+    ///     cluster version 2 · reserved 2 · tablet 8 · generation 8 · configuration 8 · new tablet 8 ·
     ///     members · acknowledgement · at
     package func encode(to writer: inout ByteWriter) {
-        writer.identifier(logicVersion)
+        writer.identifier(clusterVersion)
         writer.uint16(0)
         writer.identifier(tablet)
         writer.identifier(generation)
@@ -63,7 +63,7 @@ package struct TabletSplit: Hashable, Sendable {
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
-        logicVersion = try reader.identifier(LogicVersion.self)
+        clusterVersion = try reader.identifier(ClusterVersion.self)
         guard try reader.uint16() == 0 else { throw .malformed("reserved bytes of a split") }
         tablet = try reader.identifier(TabletID.self)
         generation = try reader.identifier(Generation.self)

@@ -33,9 +33,9 @@
 // 2. All integers are little-endian, and digests are equal on every machine.
 // 3. The number of a command kind, an entry kind or an outcome never gets another meaning.
 // 4. By Rule S1, the versions that `HybridClock` assigns always increase.
-// 5. An entry names the logic version by which all replicas apply the entry. An entry closes at
+// 5. An entry names the cluster version by which all replicas apply the entry. An entry closes at
 //    1 MiB or 4,096 commands, and a larger command gets an entry of its own (Rule S6).
-// 6. Without the package trait `PlantedFaults`, the compiler removes all planted faults.
+// 6. A release build has no planted faults, unless it has the package trait `PlantedFaults`.
 //
 // ## Where to read first
 //

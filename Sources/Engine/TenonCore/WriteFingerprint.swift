@@ -6,12 +6,11 @@
 ///
 /// So two writes with one key never share an outcome or a transaction ID. A session table keeps
 /// the fingerprint with each outcome, and holds fewer outcomes than there are numbers of attempts.
-/// Fingerprints need ``LogicVersion/judging``.
 package struct WriteFingerprint: Hashable, Sendable {
     /// The reason why a tablet refuses a write with an idempotency key.
     ///
     /// The raw value is the reason of the outcome. Replicas compare outcomes, so it never changes.
-    package enum Conflict: String, CaseIterable, Sendable {
+    package enum Conflict: String, Sendable {
         /// A write with another fingerprint has used the key.
         case otherWrite = "the idempotency key belongs to another write"
         /// Only one of this write and the first write of the key has a fingerprint. They may be

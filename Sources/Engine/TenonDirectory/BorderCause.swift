@@ -2,7 +2,8 @@ import TenonCore
 
 /// The reason for which the cluster has chosen the first key of a tablet.
 enum BorderCause: UInt8 {
-    /// Size or load. Before ``LogicVersion/combining``, the record did not tell them apart.
+    /// Size or load. Before ``ClusterVersion/rangeTransactions``, the record did not tell them
+    /// apart.
     case unknown = 0
     case size = 1
     case load = 2

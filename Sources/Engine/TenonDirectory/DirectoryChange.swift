@@ -43,6 +43,11 @@ package struct DirectoryChange {
         operations.append(.put(key: key.bytes, value: value, condition: .none))
     }
 
+    /// Traps before a list is written that no node could decode, so that the directory stays whole.
+    private static func requireReadable(_ count: Int, _ items: String, atMost bound: Int) {
+        precondition(count <= bound, "a record of \(count) \(items), and nodes read only \(bound)")
+    }
+
     package mutating func put(_ numbers: DirectoryNumbers) {
         if let before = state.numbers {
             precondition(
@@ -96,11 +101,10 @@ package struct DirectoryChange {
         put(.merge(merge.plan.source.tablet), writer)
     }
 
-    /// Lets the new tablet of a split merge again by itself. Older programs do not know the record.
+    /// Lets the new tablet of a split merge again by itself.
     mutating func loosenBorder(of id: TabletID, cause: BorderCause) {
-        guard state.directory.logic.inForce >= .aging else { return }
         var writer = ByteWriter()
-        if state.directory.logic.inForce >= .combining { cause.encode(to: &writer) }
+        cause.encode(to: &writer)
         put(.looseBorder(id), writer)
     }
 
@@ -113,12 +117,13 @@ package struct DirectoryChange {
         put(.leftover(tablet.id), writer)
     }
 
-    /// Keeps the balance from moving the replicas of a tablet. Older programs do not know the record.
+    /// Keeps the balance from moving the replicas of a tablet.
     mutating func noteManualMove(of id: TabletID) {
-        if state.directory.logic.inForce >= .judging { put(.manualMove(id), ByteWriter()) }
+        put(.manualMove(id), ByteWriter())
     }
 
     mutating func put(_ obstacles: [MoveObstacle]) {
+        Self.requireReadable(obstacles.count, "obstacles", atMost: MoveObstacle.keptMax)
         var writer = ByteWriter()
         writer.list(obstacles)
         put(.obstacles, writer)
@@ -131,6 +136,7 @@ package struct DirectoryChange {
     }
 
     mutating func put(_ drills: [DrillRecord]) {
+        Self.requireReadable(drills.count, "drills", atMost: DrillRecord.keptMax)
         var writer = ByteWriter()
         writer.list(drills)
         put(.drills, writer)
@@ -149,6 +155,7 @@ package struct DirectoryChange {
     }
 
     mutating func put(_ backups: [BackupRecord]) {
+        Self.requireReadable(backups.count, "backups", atMost: BackupRecord.keptMax)
         var writer = ByteWriter()
         writer.list(backups)
         if backups.hasChecks { backups.encodeChecks(to: &writer) }

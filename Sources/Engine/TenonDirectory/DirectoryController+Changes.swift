@@ -123,7 +123,7 @@ extension DirectoryController {
         let remaining = remainingReplicas(of: tablet)
         guard !remaining.isEmpty else { return change.delete(.tablet(tablet.id)) }
         let absent = remaining.map(\.member.node)
-        guard state.directory.logic.inForce >= .combining, !absent.contains(where: isAlive),
+        guard !absent.contains(where: isAlive),
             !tablet.mayHaveQuorum(on: absent) || isPlanted(.dropLeavesMajority)
         else { return }
         change.delete(.tablet(tablet.id))

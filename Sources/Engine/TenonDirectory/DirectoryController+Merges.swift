@@ -47,16 +47,13 @@ extension DirectoryController {
         else { return nil }
         let reason: String? =
             switch obstacle {
-            case .interrupted: nil
+            case .interrupted, .oldClient: nil
             case .tooLarge:
                 "it has more than \(TabletMerge.sourceBytesMax >> 20) MiB with its history, or "
                     + "too many writes: delete data, and wait for the retention"
             case .oldScan:
                 "a scan or an export reads old versions: try again after its end, or ten minutes "
                     + "after its last request"
-            case .oldClient:
-                "a client from before logic version 5 scans the keyspace, and would "
-                    + "get wrong results: upgrade or stop that client, and wait ten minutes"
             case .manySessions: "it remembers too many recent writes: try again in ten minutes"
             case .manySeams: "too many merges are recent: try again after the retention"
             }

@@ -10,8 +10,6 @@ extension DirectoryController {
     ) {
         var placement = self.placement
         placement.isAfterRecovery = isAfterRecovery
-        placement.keepsCopysets = state.directory.logic.inForce >= .judging
-        moves.progress.isReported = state.directory.logic.inForce >= .judging
         let steps = placement.steps(&moves, now: now) + escapeFromCut(placement)
         var change = DirectoryChange(state)
         for step in steps where !change.isFull {
@@ -82,7 +80,6 @@ extension DirectoryController {
 
     /// Returns the directory's new list of obstacles; nil if the list stays.
     private mutating func obstacleList(now: Instant) -> [MoveObstacle]? {
-        guard state.directory.logic.inForce >= .judging else { return nil }
         let found = moves.obstacles.compactMap { obstacle in
             state.tablet(obstacle.tablet).map { MoveObstacle(obstacle, of: $0.keyspace) }
         }
@@ -114,7 +111,6 @@ extension DirectoryController {
             planned.health.spaceBytes = measures.spaces[node.id]
             return planned
         }
-        let areSizesReported = directory.logic.inForce >= .judging
         let (goals, manual) = (PlacementGoals(directory), Set(state.manualMoves))
         // The planner ignores tablets that are still being created, and tablets of dropped
         // keyspaces.
@@ -126,7 +122,7 @@ extension DirectoryController {
                 planned.gone = gone(of: tablet)
                 planned.leader = reportedLeader(of: tablet.id) ?? NodeID(0)
                 // A new leader of the directory waits for the size of a copy.
-                planned.isHeld = isHeld(tablet) || areSizesReported && planned.bytes == nil
+                planned.isHeld = isHeld(tablet) || planned.bytes == nil
                 planned.isPlacedByHand = manual.contains(tablet.id)
                 return planned
             }.sorted { $0.id < $1.id })

@@ -30,7 +30,8 @@ extension DirectoryController {
     /// - Parameters:
     ///   - applied: the last applied entry of tablet 1.
     ///   - lost: the nodes that a recovery declared lost (Rule C10).
-    ///   - founding: the directory with which the founders started.
+    ///   - founding: the directory with which the founders started, with the cluster version of
+    ///     this node's data directory.
     ///   - areElectionsWaiting: whether this node has more elections than it may hold at once.
     package mutating func nextSteps(
         applied: LogIndex, isAlive: (NodeID) -> Bool, lost: [NodeID], founding: Directory,
@@ -64,6 +65,7 @@ extension DirectoryController {
         lost: [NodeID], founding: Directory, now: Instant
     ) -> DirectoryChange? {
         guard state.numbers != nil else { return foundingChange(founding) }
+        if let change = state.migrationChange(saved: founding.logic.inForce) { return change }
         let changes = [
             lostChange(lost), reportedChange(), unfinishedSplitChange(), placeChange(),
             clearedChange(), lostMergeChange(), mergeChange(), homeSplitChange(),

@@ -18,8 +18,8 @@ package import TenonWire
 package struct DirectoryController {
     /// Time between two rounds.
     static let interval = TimeSpan.milliseconds(100)
-    /// The time between two rounds for each tablet, if there are thousands. A round takes a tenth of
-    /// this time, and must leave the event loop free for the tablets themselves.
+    /// The time between two rounds for each tablet, if there are thousands. A round takes a tenth
+    /// of this time, and must leave the event loop free for the tablets themselves.
     private static let intervalPerTablet = TimeSpan.microseconds(50)
     /// With this many tablets, a round takes milliseconds. The controller then skips rounds as soon
     /// as its inputs do not change.
@@ -81,8 +81,8 @@ package struct DirectoryController {
     private(set) var addresses: [NodeID: String] = [:]
     /// The further addresses that nodes reported.
     private(set) var otherAddresses: [NodeID: [String]] = [:]
-    /// The logic versions that nodes reported as saved in their data folders (Rule U1).
-    private(set) var folders: [NodeID: LogicVersion] = [:]
+    /// The cluster versions that nodes reported as saved in their data folders (Rule U1).
+    private(set) var folders: [NodeID: ClusterVersion] = [:]
     /// Replicas that their nodes reported as removed.
     private(set) var removed: Set<Member.OfTablet> = []
 
@@ -135,7 +135,8 @@ package struct DirectoryController {
 
     /// Applies the changes of tablet 1 up to the entry `index` to ``state``.
     ///
-    /// - Returns: the change of the directory; nil if a record is malformed. ``state`` is then empty.
+    /// - Returns: the change of the directory; nil if a record is malformed. ``state`` is then
+    ///   empty.
     package mutating func read(_ changes: ChangedRecords, through index: LogIndex)
         -> DirectoryDelta?
     {
@@ -228,8 +229,8 @@ package struct DirectoryController {
         if otherAddresses.updateValue(list, forKey: node) != list { hasNews = true }
     }
 
-    /// Notes that the data folder of a node names a logic version.
-    package mutating func note(saved version: LogicVersion, on node: NodeID) {
+    /// Notes that the data folder of a node names a cluster version.
+    package mutating func note(saved version: ClusterVersion, on node: NodeID) {
         guard folders[node] != version else { return }
         folders[node] = version
         hasNews = true
@@ -305,8 +306,8 @@ package struct DirectoryController {
 
     /// Whether this round plans. While elections wait, plans are ``quietInterval`` apart.
     ///
-    /// A plan visits all tablets. It would take time from the elections, whose results soon make the
-    /// plan obsolete.
+    /// A plan visits all tablets. It would take time from the elections, whose results soon make
+    /// the plan obsolete.
     mutating func beginPlan(areElectionsWaiting: Bool, now: Instant) -> Bool {
         guard !areElectionsWaiting || now >= lastPlan + DirectoryController.quietInterval else {
             hasNews = true

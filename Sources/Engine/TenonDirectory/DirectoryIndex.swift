@@ -17,6 +17,9 @@ package struct DirectoryIndex: Sendable {
     /// The number of tablets in a delta from which one sort is cheaper than their insertions.
     private static let sortedAnewMin = 256
 
+    /// The most tablets with which each change is checked. A check encodes all of them.
+    private static let checkedTabletsMax = 64
+
     /// Creates the index of an empty directory.
     package init() {}
 
@@ -58,6 +61,7 @@ package struct DirectoryIndex: Sendable {
     ///
     /// - Complexity: O(log tablets) for each record. A new record also shifts those behind it.
     package mutating func apply(_ delta: DirectoryDelta, to directory: inout Directory) {
+        let isChecked = isWorthChecking(delta, of: directory)
         digest = digest(after: delta, of: directory)
         var keyspaces = exchange(&directory.keyspaces, with: [])
         var tablets = exchange(&directory.tablets, with: [])
@@ -74,7 +78,38 @@ package struct DirectoryIndex: Sendable {
             for new in delta.changed.tablets { records[new.id] = new }
         }
         directory = delta.changed
-        (directory.keyspaces, directory.tablets) = (keyspaces, tablets)
+        directory.keyspaces = keyspaces
+        directory.tablets = tablets
+        if isChecked { checkInvariants(of: directory) }
+    }
+
+    /// Whether a change is checked, in debug builds and under the package trait `InvariantChecks`.
+    /// A damaged copy or delta of another node proves nothing about the index.
+    private func isWorthChecking(_ delta: DirectoryDelta, of directory: Directory) -> Bool {
+        #if INVARIANT_CHECKS
+            directory.tablets.count <= Self.checkedTabletsMax
+                && Set(delta.tablets).count == delta.tablets.count
+                && Set(delta.keyspaces).count == delta.keyspaces.count
+                && directory.keyspaces.map(\.id).isRising && fits(directory)
+        #else
+            false
+        #endif
+    }
+
+    /// Traps if the result of a delta differs from a new index of the same records.
+    private func checkInvariants(of directory: Directory) {
+        precondition(
+            fits(directory),
+            "the index has the digest \(digest) and \(records.count) tablets, and its directory "
+                + "\(DirectoryIndex(directory).digest) and \(directory.tablets.map(\.id))")
+    }
+
+    /// Whether the tablets are in order, and the index has exactly the records of `directory`.
+    private func fits(_ directory: Directory) -> Bool {
+        directory.tablets.map(TabletPlace.init).isRising
+            && records.count == directory.tablets.count
+            && directory.tablets.allSatisfy { records[$0.id] == $0 }
+            && digest == Self.sum(directory.keyspaces, directory.tablets)
     }
 
     private mutating func set(
@@ -118,6 +153,11 @@ struct TabletPlace: Comparable {
     static func < (left: Self, right: Self) -> Bool {
         (left.keyspace, left.lower, left.id) < (right.keyspace, right.lower, right.id)
     }
+}
+
+extension Array where Element: Comparable {
+    /// Whether each element is below the next one.
+    fileprivate var isRising: Bool { zip(self, dropFirst()).allSatisfy(<) }
 }
 
 extension Array {

@@ -30,7 +30,7 @@ extension DirectoryState {
 
     /// Keeps the name of a keyspace that is being dropped, because its keys remain.
     func rememberDrop(of keyspace: Directory.Keyspace, _ change: inout DirectoryChange) {
-        guard let plan = directory.encryption, directory.logic.inForce >= .combining else { return }
+        guard let plan = directory.encryption else { return }
         var custody = directory.custody
         _ = custody.dropped.appendDroppingOldest(
             .init(keyspace.id, name: keyspace.name, generation: plan.revision))

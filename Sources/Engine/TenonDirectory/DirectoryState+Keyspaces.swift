@@ -134,9 +134,6 @@ extension DirectoryState {
     private func options(of keyspace: Directory.Keyspace, after changes: KeyspaceOptions)
         throws(Refusal) -> KeyspaceOptions
     {
-        guard directory.logic.inForce >= changes.logicVersion else {
-            throw invalid("the setting needs a finished upgrade: see `tenon upgrade status`")
-        }
         if let tag = changes.tags.first(where: { !KeyspaceOptions.known.contains($0) }) {
             throw invalid("this cluster does not know option \(tag.number): upgrade its nodes")
         }
@@ -172,11 +169,6 @@ extension DirectoryState {
         if let problem = problem(of: keyspace, on: nodes) {
             let advice = keyspace.policy.alternative(onlyIn: keyspace.onlyIn, on: nodes)
             throw invalid(problem.message + (advice.map { ". \($0)" } ?? ""))
-        }
-        let leading = keyspace.policy.homes.map(\.city) + keyspace.policy.failover
-        if directory.logic.inForce < .combining, leading.contains(where: { $0.contains("/") }) {
-            throw invalid(
-                "a datacenter as a home needs a finished upgrade: see `tenon upgrade status`")
         }
         if keyspace.policy.localReadsWithin != nil {
             guard nodes.contains(where: { $0.locality.name(at: "city") != nil }) else {

@@ -11,9 +11,6 @@ extension DirectoryState {
     func liftRule(of name: String, _ change: inout DirectoryChange) throws(Refusal) {
         var keyspace = try keyspace(named: name)
         guard !keyspace.isDropped else { throw invalid("\(name) is being dropped") }
-        guard directory.logic.inForce >= .combining else {
-            throw invalid("--force needs a finished upgrade: see `tenon upgrade status`")
-        }
         let tablets = directory.tablets.filter { $0.keyspace == keyspace.id }
         // An ordinary change to a plain majority may wait for the other site.
         let rules =

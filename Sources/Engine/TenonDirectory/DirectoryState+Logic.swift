@@ -1,11 +1,11 @@
 import TenonCore
 import TenonWire
 
-/// The two commits by which an upgrade raises the logic version of the cluster (Rule U1).
+/// The two commits by which an upgrade raises the cluster version (Rule U1).
 extension DirectoryState {
     /// Requires `version` of all members, if the program of each member knows this version.
     func require(
-        _ version: LogicVersion, of programs: (NodeID) -> LogicVersion?,
+        _ version: ClusterVersion, of programs: (NodeID) -> ClusterVersion?,
         _ change: inout DirectoryChange
     ) throws(Refusal) {
         var logic = directory.logic
@@ -30,9 +30,25 @@ extension DirectoryState {
         change.dependOnNodes()
     }
 
+    /// Returns the change that ends a migration; nil if none is under way (Rule U3).
+    ///
+    /// The change awaits no reports. The leader's data directory has the version, so all members
+    /// have run a program that knows it. Lost members would never report.
+    ///
+    /// - Parameter saved: the version in the data directory of the directory's leader.
+    func migrationChange(saved: ClusterVersion) -> DirectoryChange? {
+        var logic = directory.logic
+        guard logic.inForce < .oldestLive, saved >= .oldestLive else { return nil }
+        logic.inForce = .oldestLive
+        logic.required = max(logic.required, .oldestLive)
+        var change = DirectoryChange(self)
+        change.put(logic)
+        return change
+    }
+
     /// Returns the change that puts the required version in force. The change is empty until the
     /// data folder of each member names this version.
-    func logicChange(folders: [NodeID: LogicVersion]) -> DirectoryChange {
+    func logicChange(folders: [NodeID: ClusterVersion]) -> DirectoryChange {
         var change = DirectoryChange(self)
         var logic = directory.logic
         // A recovery can set tablet 1 back behind the folders (Rule C10).

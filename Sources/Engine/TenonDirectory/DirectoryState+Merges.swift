@@ -40,9 +40,6 @@ extension DirectoryState {
     func merge(_ id: TabletID, _ review: OrderReview, _ change: inout DirectoryChange)
         throws(Refusal)
     {
-        guard directory.logic.inForce >= .aging else {
-            throw invalid("the order needs logic version 4: see `tenon upgrade status`")
-        }
         guard version(of: .merge(id)) == nil, !isDeleted(id) else { return }
         guard let source = tablet(id) else { throw noTablet(id) }
         let plan = try planMerge(of: source)

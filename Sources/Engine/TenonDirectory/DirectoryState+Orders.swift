@@ -14,7 +14,7 @@ extension DirectoryState {
     ///   - time: the time of the cluster, for end dates.
     ///   - isAlive: whether a node answers. The first replicas of a keyspace are on these nodes, if
     ///     there are enough of them.
-    ///   - programs: the newest logic version of each node that answers.
+    ///   - programs: the newest cluster version of each node that answers.
     ///   - losses: the effects of recoveries on the tablets.
     ///   - facts: the space of the nodes and the sizes of the tablets.
     /// - Throws: ``Refusal`` with the reason and the remedy. The kind is `.invalid`, or
@@ -22,7 +22,7 @@ extension DirectoryState {
     package func change(
         for order: DirectoryOrder, by holder: Holder = Credential.insecure.holder,
         at time: WallTime = WallTime(milliseconds: 0), isAlive: (NodeID) -> Bool = { _ in true },
-        programs: (NodeID) -> LogicVersion? = { _ in nil }, losses: TabletLosses = TabletLosses(),
+        programs: (NodeID) -> ClusterVersion? = { _ in nil }, losses: TabletLosses = TabletLosses(),
         facts: PlacementFacts = PlacementFacts()
     ) throws(Refusal) -> DirectoryChange {
         guard let numbers else {
@@ -166,10 +166,6 @@ extension DirectoryState {
 
     /// Checks that a new node may take the name of `old`.
     func requireReplaceable(_ old: Directory.Node, _ isAlive: (NodeID) -> Bool) throws(Refusal) {
-        guard directory.logic.inForce >= .aging else {
-            throw invalid(
-                "the name \(old.name) is taken: choose another, or run `tenon upgrade finish`")
-        }
         guard !isAlive(old.id) else {
             throw invalid(
                 "the name \(old.name) is taken by a running node: choose another, or stop that node"

@@ -8,10 +8,6 @@ extension DirectoryState {
         _ order: SafeguardOrder, by holder: Holder, at time: WallTime, _ next: inout Safeguards,
         _ change: inout DirectoryChange
     ) throws(Refusal) {
-        guard directory.logic.inForce >= order.logicVersion else {
-            throw invalid(
-                "safeguards need logic version \(order.logicVersion): run `tenon upgrade finish`")
-        }
         switch order {
         case .setDefaultLifetime(let name, let lifetime):
             next[try keyspace(named: name).id].defaultLifetime = lifetime
@@ -71,9 +67,7 @@ extension DirectoryState {
         guard others.count < KeyspaceSafeguards.holdsMax else {
             throw invalid("\(keyspace.name) has \(others.count) holds: release one first")
         }
-        if next[keyspace.id].holds.isEmpty, directory.logic.inForce >= .combining {
-            next[keyspace.id].heldSince = Timestamp(time)
-        }
+        if next[keyspace.id].holds.isEmpty { next[keyspace.id].heldSince = Timestamp(time) }
         next[keyspace.id].holds = (others + [hold]).sorted()
         // The hold must fail if a drop commits first.
         change.put(keyspace)
@@ -150,7 +144,6 @@ extension DirectoryState {
 
     /// Notes which persons may lack a valid certificate, for the warning of a lock-out.
     func notePersons(in next: inout Safeguards, after order: AccessOrder) {
-        guard directory.logic.inForce >= .combining else { return }
         switch order {
         case .revokeCertificates(let revocation):
             next.revokedPersons = next.persons.filter { [next] in

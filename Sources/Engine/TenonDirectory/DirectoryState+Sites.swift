@@ -9,9 +9,6 @@ extension DirectoryState {
     func changeSite(_ order: SiteOrder, _ review: OrderReview, _ change: inout DirectoryChange)
         throws(Refusal)
     {
-        guard directory.logic.inForce >= .combining else {
-            throw invalid("orders for sites need a finished upgrade: see `tenon upgrade status`")
-        }
         let members = directory.nodes(in: order.site)
         guard !members.isEmpty else { throw unknownSite(order.site) }
         var changing = members.filter { $0.state != .leaving }

@@ -130,6 +130,7 @@ package struct DirectoryState {
         done.digest = index.digest
         delta = DirectoryDelta(besides: directory)
         skipUsedNumbers(after: done)
+        checkInvariants()
         return done
     }
 
@@ -194,6 +195,50 @@ package struct DirectoryState {
     /// Returns the condition that no other change has touched the record since this state was read.
     func condition(on key: DirectoryKey) -> Condition {
         version(of: key).map { .version($0) } ?? .absent
+    }
+}
+
+/// The conditions that hold after each ``DirectoryState/finish(at:)``, with any records.
+extension DirectoryState {
+    /// The most records with which each change is checked. A check visits all of them.
+    private static let checkedRecordsMax = 512
+
+    /// Traps if a value that follows the changes differs from the value that all records give, in
+    /// debug builds and under the package trait `InvariantChecks`.
+    private func checkInvariants() {
+        #if INVARIANT_CHECKS
+            guard stamps.count <= Self.checkedRecordsMax else { return }
+            checkLists()
+            checkNumbers()
+        #endif
+    }
+
+    private func checkLists() {
+        // Tidy: the order does not change a sum.
+        let total = stamps.values.reduce(0) { $0 + $1.bytes }
+        precondition(bytes == total, "the directory counts \(bytes) B, and has \(total) B")
+        precondition(
+            looseBorders == borderCauses.keys.sorted(),
+            "the loose borders are \(looseBorders), and \(borderCauses.keys.sorted()) have a cause")
+        for (earlier, later) in zip(events, events.dropFirst()) {
+            precondition(
+                (earlier.event.number, earlier.key) < (later.event.number, later.key),
+                "event \(earlier.event.number) stands before event \(later.event.number)")
+        }
+    }
+
+    /// A new node, keyspace or tablet never gets the number of a present one (Rule C10).
+    private func checkNumbers() {
+        guard let free = numbers else { return }
+        for node in directory.nodes {
+            precondition(node.id < free.node, "node \(node.id) exists, and \(free.node) is free")
+        }
+        for id in directory.keyspaces.map(\.id) where !id.isSystem {
+            precondition(id < free.keyspace, "keyspace \(id) exists, and \(free.keyspace) is free")
+        }
+        for id in directory.tablets.map(\.id) + splits.map(\.newTablet) {
+            precondition(id < free.tablet, "tablet \(id) exists, and \(free.tablet) is free")
+        }
     }
 }
 

@@ -12,11 +12,9 @@ struct FirstMembers {
     /// The number of replicas on each node, by index in the layout. This includes the replicas
     /// chosen so far.
     private var loads: [Int]
-    private let logic: LogicVersion
 
     init(_ directory: Directory, _ facts: PlacementFacts, isAlive: (NodeID) -> Bool) {
         judge = PlacementJudge(facts.nodes(of: directory) { isAlive($0.id) })
-        logic = directory.logic.inForce
         loads = judge.layout.nodes.map { node in
             // Among equally placed nodes, one with a problem is the last choice (Rule R3).
             directory.repair.troubles(of: node.id).isEmpty ? 0 : Directory.tabletsMax
@@ -32,7 +30,7 @@ struct FirstMembers {
     func canStart(_ tablet: TabletDescriptor, of keyspace: Directory.Keyspace) -> Bool {
         judge.canCommit(
             on: tablet.target.map(\.node),
-            under: keyspace.placement(from: tablet.lower, to: tablet.upper, logic))
+            under: keyspace.placement(from: tablet.lower, to: tablet.upper))
     }
 
     /// Whether a node is silent, and may still return.
@@ -48,7 +46,7 @@ struct FirstMembers {
         _ id: TabletID, of keyspace: Directory.Keyspace, from lower: Bytes, to upper: Bytes?,
         avoiding avoided: [NodeID] = []
     ) throws(Refusal) -> TabletDescriptor {
-        let policy = keyspace.placement(from: lower, to: upper, logic)
+        let policy = keyspace.placement(from: lower, to: upper)
         let (layout, loads) = (judge.layout, self.loads)
         let nodes = layout.nodes
         func rank(_ place: Int) -> (Int, Int, Int) {
@@ -70,6 +68,8 @@ struct FirstMembers {
                     able += 1
                     continue
                 }
+                precondition(
+                    Set(places).count == count, "tablet \(id) needs \(count) nodes, not \(places)")
                 for place in places { self.loads[place] += 1 }
                 let members = places.enumerated().map { number, place in
                     Member(

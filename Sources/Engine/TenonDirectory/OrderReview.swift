@@ -9,9 +9,6 @@ struct OrderReview {
     private let facts: PlacementFacts
     /// The nodes that answer now.
     private let alive: Set<NodeID>
-    /// Whether the order may lower the survival. Before its upgrade is finished, a cluster takes no
-    /// forced orders, and so treats all orders as forced.
-    private let mayWeaken: Bool
     private let isForced: Bool
 
     init(
@@ -22,7 +19,6 @@ struct OrderReview {
         self.facts = facts
         self.isForced = isForced
         alive = Set(directory.nodes.map(\.id).filter { isAlive($0) && !facts.silent.contains($0) })
-        mayWeaken = isForced || directory.logic.inForce < .judging
     }
 
     /// The chooser of the first members of new tablets.
@@ -41,10 +37,11 @@ struct OrderReview {
 
     // MARK: Nodes
 
-    /// Checks that no tablet stops if `node` stops together with the nodes that are drained already.
+    /// Checks that no tablet stops if `node` stops together with the nodes that are drained
+    /// already.
     func requireDrain(of node: Directory.Node) throws(Refusal) {
         let drained = directory.nodes.filter { $0.state == .draining }
-        guard !mayWeaken, node.state == .serving, !drained.isEmpty else { return }
+        guard !isForced, node.state == .serving, !drained.isEmpty else { return }
         let (judge, goals) = (judge(), PlacementGoals(directory))
         for tablet in tablets(of: directory, on: [node.id])
         where judge.stops(facts.planned(tablet, goals), byDraining: node.id) {
@@ -66,7 +63,7 @@ struct OrderReview {
     func requireRemoval(of leaving: [Directory.Node], named name: String) throws(Refusal) {
         guard !isForced else { return }
         try requireRemoval(of: leaving, named: name, isAlive: alive.contains)
-        guard !mayWeaken, !leaving.allSatisfy({ alive.contains($0.id) }) else { return }
+        guard !leaving.allSatisfy({ alive.contains($0.id) }) else { return }
         do {
             try requireRemoval(of: leaving, named: name) { _ in true }
         } catch {
@@ -91,7 +88,6 @@ struct OrderReview {
         }
         // Earlier removals need their space, too.
         let rehearsal = rehearse(leavingTablets(in: after), in: after, nodes)
-        let force = directory.logic.inForce < .judging ? "" : ", or add --force"
         if let obstacle = rehearsal.obstacle,
             obstacle.cause == .noSpace || working.contains(where: { $0.id == obstacle.node })
         {
@@ -108,13 +104,13 @@ struct OrderReview {
             throw Refusal(
                 .invalid,
                 "without \(name), too few nodes could hold the copies of "
-                    + "\(subject(obstacle.tablet)), because \(cause)\(force)")
+                    + "\(subject(obstacle.tablet)), because \(cause), or add --force")
         }
         try requireSurvival(in: rehearsal, without: name, advice: "add a node in its place first")
     }
 
-    /// Checks that the earlier removals keep their survival without the lost nodes `name`. A removal
-    /// that lowers survival in any case has been forced.
+    /// Checks that the earlier removals keep their survival without the lost nodes `name`. A
+    /// removal that lowers survival in any case has been forced.
     private func requireEarlierRemovals(
         in after: Directory, without name: String, _ isAlive: (NodeID) -> Bool
     ) throws(Refusal) {
@@ -145,7 +141,7 @@ struct OrderReview {
     private func requireSurvival(
         in rehearsal: Placement.Rehearsal, without name: String, advice: String
     ) throws(Refusal) {
-        guard !mayWeaken, let (tablet, level) = rehearsal.weakened else { return }
+        guard !isForced, let (tablet, level) = rehearsal.weakened else { return }
         throw Refusal(
             .invalid,
             "without \(name), \(subject(tablet)) would no longer survive the loss of a "
@@ -177,11 +173,11 @@ struct OrderReview {
         let voters = tablet.voters.map(\.node).filter { $0 != from.id } + [to.id]
         guard
             let objection = judge(leaving: [from.id]).objection(
-                to: voters, of: planned, mayWeaken ? .forced : .levels)
+                to: voters, of: planned, isForced ? .forced : .levels)
         else { return }
         let isForcible: Bool
         switch objection {
-        case .survivesLess, .dependsOnCity, .fewerCopies: isForcible = !mayWeaken
+        case .survivesLess, .dependsOnCity, .fewerCopies: isForcible = !isForced
         default: isForcible = false
         }
         let change = "with \(to.name) in place of \(from.name)"

@@ -10,13 +10,11 @@ package struct PlacementGoals {
     private let layout: VoterLayout
     /// The keyspaces of users.
     private let keyspaces: [KeyspaceID: Directory.Keyspace]
-    private let logic: LogicVersion
     private var counts: [Placement.Policy: [Int: Int]] = [:]
 
     package init(_ directory: Directory) {
-        logic = directory.logic.inForce
         layout = VoterLayout(directory.nodes.map { Placement.Node($0, isAlive: true) })
-        system = layout.systemPolicy(putsSurvivalFirst: logic >= .combining)
+        system = layout.systemPolicy()
         keyspaces = Dictionary(
             directory.keyspaces.filter { !$0.id.isSystem }.map { ($0.id, $0) },
             uniquingKeysWith: { one, _ in one })
@@ -24,7 +22,7 @@ package struct PlacementGoals {
 
     /// Returns the policy of a tablet.
     func policy(of tablet: TabletDescriptor) -> Placement.Policy {
-        keyspaces[tablet.keyspace]?.placement(from: tablet.lower, to: tablet.upper, logic) ?? system
+        keyspaces[tablet.keyspace]?.placement(from: tablet.lower, to: tablet.upper) ?? system
     }
 
     /// Returns the number of voters that the tablets of a keyspace ask for.
@@ -77,9 +75,9 @@ extension Directory {
 
 extension Directory.Keyspace {
     /// Returns the policy for the tablet with the keys from `lower` up to `upper`.
-    func placement(from lower: Bytes, to upper: Bytes?, _ logic: LogicVersion) -> Placement.Policy {
+    func placement(from lower: Bytes, to upper: Bytes?) -> Placement.Policy {
         var result = policy.tablet(from: lower, to: upper)
-        (result.onlyIn, result.putsSurvivalFirst) = (onlyIn, logic >= .combining)
+        result.onlyIn = onlyIn
         result.isLifted = lift != nil
         return result
     }

@@ -58,7 +58,7 @@ struct RepairRound {
 
     /// Returns the record after a round with these steps; nil if the record stays as it is.
     func record(after steps: [Placement.Step], of placement: Placement) -> RepairRecord? {
-        guard directory.logic.inForce >= .combining, !findings.isEmpty else { return nil }
+        guard !findings.isEmpty else { return nil }
         var record = directory.repair
         if let end = record.pausedUntil, let time, time >= end { record.pausedUntil = nil }
         record.nodes = directory.nodes.compactMap { node in

@@ -26,7 +26,7 @@ package struct SiteView {
         self.levels = levels
     }
 
-    /// Follows a delta that changes neither the nodes nor the logic version.
+    /// Follows a delta that changes neither the nodes nor the cluster version.
     package mutating func follow(_ delta: DirectoryDelta) {
         for id in delta.removedKeyspaces { levels[id] = nil }
         for keyspace in delta.changed.keyspaces where !keyspace.id.isSystem {

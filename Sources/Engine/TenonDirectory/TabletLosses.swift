@@ -38,7 +38,6 @@ package struct TabletLosses {
     /// Returns the orders with which tablets drop the keys that other tablets serve.
     func cuts(in state: DirectoryState) -> [(order: TabletSplit, nodes: [NodeID])] {
         let directory = state.directory
-        guard directory.logic.inForce >= .aging else { return [] }
         return directory.tablets.compactMap { tablet in
             guard let report = reports[tablet.id], report.hasLostSplit(of: tablet),
                 let border = tablet.upper
@@ -82,9 +81,6 @@ extension DirectoryState {
         _ id: TabletID, _ losses: TabletLosses, at time: WallTime, _ numbers: DirectoryNumbers,
         _ review: OrderReview, _ change: inout DirectoryChange
     ) throws(Refusal) {
-        guard directory.logic.inForce >= .aging else {
-            throw invalid("the order needs logic version 4: see `tenon upgrade status`")
-        }
         guard let tablet = tablet(id), let keyspace = directory.keyspace(tablet.keyspace),
             id != .directory, losses.isLost(tablet)
         else {

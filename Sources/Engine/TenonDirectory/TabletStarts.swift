@@ -32,9 +32,7 @@ struct TabletStarts {
         let earlier = exchange(&seenAt, with: [:])
         obstacles = []
         var change = DirectoryChange(state)
-        guard var numbers = state.numbers, state.directory.logic.inForce >= .combining,
-            !isPlanted(.stuckMoveStays)
-        else { return change }
+        guard var numbers = state.numbers, !isPlanted(.stuckMoveStays) else { return change }
         let firstOwn = self.firstOwn ?? numbers.tablet
         self.firstOwn = firstOwn
         var chooser: FirstMembers?

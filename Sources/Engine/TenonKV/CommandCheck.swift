@@ -9,8 +9,6 @@ package struct CheckedCommand: Hashable, Sendable {
     package var keysRead: [KeyRead]
     /// The tablets that a prepare names; empty for every other command.
     package var participants: [Participant] = []
-    /// The logic version that the command needs (Rule U1); nil if any version will do.
-    package var logicVersion: LogicVersion?
     /// Whether an addition keeps the lifetime of its value.
     package var keepsLifetime = false
     /// Whether the command or one of its steps deletes a range.
@@ -75,18 +73,6 @@ extension StateMachine {
     package static func validate(
         _ command: Bytes, bounds: KeyInterval, from origin: CommandOrigin = .client
     ) throws(CommandRefusal) -> CheckedCommand {
-        var checked = try check(command, in: bounds, origin)
-        if let session = checked.session, session.lowWaterMark == WriteFingerprint.mark,
-            WriteFingerprint(in: session.sequence) != nil
-        {
-            checked.logicVersion = max(checked.logicVersion ?? .first, .judging)
-        }
-        return checked
-    }
-
-    private static func check(
-        _ command: Bytes, in bounds: KeyInterval, _ origin: CommandOrigin
-    ) throws(CommandRefusal) -> CheckedCommand {
         var reader = ByteReader(command)
         let header: CommandHeader
         let operation: Operation
@@ -121,13 +107,9 @@ extension StateMachine {
             checked.participants = prepare.participants
         }
         if let steps = operation.steps {
-            if !steps.scanned.isEmpty { checked.logicVersion = .aging }
-            for case .add(let addition) in steps.allSteps {
-                if addition.mayExpire || addition.isShared { checked.logicVersion = .aging }
-                if addition.keepsLifetime { checked.keepsLifetime = true }
+            for case .add(let addition) in steps.allSteps where addition.keepsLifetime {
+                checked.keepsLifetime = true
             }
-            if header.kind == .prepare, checked.deletesRange { checked.logicVersion = .combining }
-            if steps.appends { checked.logicVersion = .judging }
         }
         return checked
     }
@@ -141,7 +123,6 @@ extension StateMachine {
         else { return nil }
         var checked = CheckedCommand(session: header.session, keysRead: [])
         plain.appendReads(to: &checked.keysRead)
-        if plain.adjusts { checked.logicVersion = .aging }
         return checked
     }
 

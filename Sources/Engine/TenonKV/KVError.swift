@@ -7,7 +7,7 @@ package enum KVError: Error, Equatable, Sendable, CustomStringConvertible {
     case invalidConfiguration(String)
     /// The entry needs logic of a version that this software does not know (Rule S6). A newer
     /// release can apply the entry.
-    case unknownLogicVersion(LogicVersion, at: LogIndex)
+    case unknownLogicVersion(ClusterVersion, at: LogIndex)
     /// No correct leader proposes this committed entry. The cause is a fault in software or
     /// hardware, never a client.
     case corruptEntry(at: LogIndex, DecodingError)
@@ -20,7 +20,7 @@ package enum KVError: Error, Equatable, Sendable, CustomStringConvertible {
         switch self {
         case .invalidConfiguration(let reason): "state machine configuration: \(reason)"
         case .unknownLogicVersion(let version, let index):
-            "entry \(index) has logic version \(version), this software knows \(LogicVersion.newest)"
+            "entry \(index) has logic version \(version), this software knows \(ClusterVersion.newest)"
         case .corruptEntry(let index, let error): "entry \(index) is not valid: \(error)"
         case .damagedState(let reason): "system keys: \(reason)"
         case .store(let error): error.description

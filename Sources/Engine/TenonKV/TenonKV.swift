@@ -34,7 +34,7 @@
 // - No command changes or reads a key against the lock of an open transaction (Rule S10).
 // - Only a command in the log deletes an expired value (Rule S12).
 // - Only a command in the log raises the history floor (Rule S4).
-// - An entry of an unknown logic version stops the tablet before any effect (Rule S6).
+// - An entry of an unknown cluster version stops the tablet before any effect (Rule S6).
 // - Data, sessions, floors and digest of a flush belong to the same applied index (Rule L5).
 // - No call waits for the disk while the node serves (Rule S9).
 //

@@ -3,7 +3,7 @@
 // ## Purpose
 //
 // A node hosts the replicas of many tablets, which share one write-ahead log.
-// This module has the control plane, and connects the other parts of a node.
+// This module runs the turns of a node, and routes requests, messages and events between its parts.
 // It has no thread, socket or clock. The server runs a single node, and the simulator runs many.
 //
 //     clients ─▶ TenonRequestGate ─▶ ClientRequests ─▶ TenonReplica ◀─ MessageRouter ◀─ TenonPeers
@@ -11,9 +11,9 @@
 //                       └────────────── answers ◀───── TabletVisits ─────▶ messages ───────┘
 //                                                           │
 //                                                           ▼
-//                                         TenonNodeBase: the log, jobs and effects
+//                             TenonReplicaHost: events      TenonNodeLoop: the log and jobs
 //
-// `Node` only wires the parts. Each capability is a `NodeComponent` with private state.
+// Calls go one way: no part knows the node, and each part returns what a higher part must do.
 //
 // ## Inputs
 //
@@ -28,9 +28,7 @@
 //
 // ## Invariants
 //
-// - A node never creates a replica that it had before (Rule I3).
 // - A failed write to the log ends the process, but a full disk does not (Rule L6).
-// - The log of a tablet decides its members and key range. The directory copies them (Rule C5).
 // - Single requests and batches pass the same list of checks (Rule Q8).
 // - The event loop never waits for a disk (Rule S9).
 //
@@ -40,4 +38,3 @@
 // - `Node/Node+Turn.swift`: the phases of a turn, and the reason for their order.
 // - `Requests/RequestChecks.swift`: the checks of a request.
 // - `Node/TabletVisits.swift`: the visit of a replica, and the way of its output.
-// - `Cluster/DirectoryFollower.swift`: the way in which each node learns about the cluster.

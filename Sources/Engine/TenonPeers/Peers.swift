@@ -1,19 +1,29 @@
 package import TenonCore
-package import TenonNodeBase
+package import TenonDataDirectory
+package import TenonNodeLoop
+import TenonNodeSettings
+package import TenonPeerWire
 package import TenonRaft
 import TenonStore
 package import TenonWire
 
-/// The part of a node that acts on what ``Peers`` has accepted.
+/// The receiver of the messages that ``Peers`` has accepted during one call. ``Peers`` keeps no
+/// listener.
 package protocol PeerListener: AnyObject {
     /// Handles a message that is not about identities, relays or flow control.
     func received(_ message: NodeMessage, from node: NodeID, now: Instant)
     /// Handles a part of a snapshot. An error closes the link.
     func receivedBulk(_ body: Bytes, from node: NodeID, now: Instant) throws(DecodingError)
-    /// Notes that a peer, which may have restarted, is accepted. Its messages follow.
-    func welcomed(_ node: NodeID, now: Instant)
-    /// Notes that the cluster is formed, so that replicas may vote (Rule I1).
-    func clusterFormed(now: Instant)
+    /// Handles a change of the peers.
+    func received(_ news: PeerNews, now: Instant)
+}
+
+/// A change of the peers that concerns the replicas.
+package enum PeerNews {
+    /// A peer, which may have restarted, is accepted. Its messages follow.
+    case welcomed(NodeID)
+    /// The cluster is formed, so that replicas may vote (Rule I1).
+    case clusterFormed
 }
 
 /// The other nodes of the cluster: who they are, whether they answer, and the ways to them.
@@ -21,7 +31,7 @@ package protocol PeerListener: AnyObject {
 ///     hello ─▶ handshake ─▶ inquiry ─▶ frames ─▶ listener
 ///     send ──▶ the direct link, or a relay ─▶ endTurn ─▶ frames for the server
 ///
-/// No message reaches the ``listener`` before the identity of its sender is checked (Rule I2).
+/// No message reaches a ``PeerListener`` before the identity of its sender is checked (Rule I2).
 package final class Peers {
     /// The bytes that may wait for a link before entries stay in their tablets.
     package static var linkBytesMax: Int { PeerLinks.linkBytesMax }
@@ -30,12 +40,14 @@ package final class Peers {
     let cluster: ClusterView
     let configuration: NodeConfiguration
     let id: NodeID
-    /// Nil only until the node has created its parts.
-    package unowned var listener: (any PeerListener)?
+    /// The changes that no listener has got yet. They precede the next message or turn.
+    var news: [PeerNews] = []
 
     /// The identity in this node's folder.
     package internal(set) var identity: FolderIdentity
-    package internal(set) var formation: Formation
+    package internal(set) var formation: Formation { didSet { noteFormation() } }
+    /// Nil unless the data directory is below the oldest live cluster version.
+    var migration: ClusterMigration? { didSet { noteFormation() } }
     var registry: PeerRegistry
     /// Inquiries about peers. Until an inquiry ends, this node does not handle the peer's messages.
     var inquiries = PeerInquiries()
@@ -57,8 +69,13 @@ package final class Peers {
         _ loop: NodeLoop, identity: FolderIdentity, standing: FolderStanding,
         formation: Formation, memories: [(key: UInt64, memory: PeerMemory)]
     ) {
-        (self.loop, cluster, configuration, id) = (loop, loop.cluster, loop.configuration, loop.id)
-        (self.identity, self.standing, self.formation) = (identity, standing, formation)
+        self.loop = loop
+        cluster = loop.cluster
+        configuration = loop.configuration
+        id = loop.id
+        self.identity = identity
+        self.standing = standing
+        self.formation = formation
         let members = identity.withoutLost(cluster.directory.nodes).map(\.id)
         let others = members.filter { $0 != loop.id }
         registry = PeerRegistry(
@@ -68,10 +85,28 @@ package final class Peers {
             others: others, nonce: identity.nonce, compresses: configuration.compressesLinks)
         heartbeats = NodeHeartbeats(
             boot: identity.boot, others: others, timers: configuration.timers)
+        let oldest = configuration.clusterVersions.lowerBound
+        if identity.clusterVersion < oldest {
+            let lost = configuration.migratesWithout
+            let awaited = cluster.directory.nodes.filter {
+                others.contains($0.id) && !lost.contains($0.name)
+            }
+            migration = ClusterMigration(
+                to: oldest, others: awaited, lostCount: others.count - awaited.count,
+                ownCopy: cluster.directory.version)
+        }
+        noteFormation()
     }
 
-    /// Whether the cluster is formed, so that this node votes and serves.
-    package var isFormed: Bool { formation.cluster != nil }
+    /// Whether the formation is complete, so that members can have data.
+    var isFounded: Bool { formation.cluster != nil }
+
+    /// Whether this node votes and serves: the cluster is formed, and no migration waits.
+    ///
+    /// Each turn asks many times, so the answer is stored.
+    package private(set) var isFormed = false
+
+    private func noteFormation() { isFormed = isFounded && migration == nil }
 
     /// Whether `node` is this node, or has accepted this node's link.
     package func isAnswering(_ node: NodeID) -> Bool { node == id || links[node]?.isUp ?? false }
@@ -102,7 +137,8 @@ package final class Peers {
             peer.isAnswering = isFresh(link.node, now: now)
             peer.relay = heartbeats.via(link.node) ?? NodeID(0)
             peer.bytesPerSecond = UInt64(clamping: link.rate)
-            (peer.queuedBytes, peer.isFull) = (UInt64(clamping: link.queuedBytes), link.isFull)
+            peer.queuedBytes = UInt64(clamping: link.queuedBytes)
+            peer.isFull = link.isFull
             return peer
         }
     }
@@ -139,9 +175,7 @@ package final class Peers {
 
     /// Notes that a link from this node to a peer is up. Both nodes have accepted each other.
     package func linkUp(_ node: NodeID, _ stream: PeerStream) {
-        let logic = min(
-            registry.program(of: node) ?? .first, configuration.logicVersions.upperBound)
-        links.up(node, stream, logic: logic)
+        links.up(node, stream)
         if stream == .consensus { cluster.addresses.linkUp(node) }
     }
 

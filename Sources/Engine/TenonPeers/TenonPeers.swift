@@ -9,7 +9,8 @@
 // ## Invariants
 //
 // - A node votes only after its cluster has formed (Rule I1).
-// - No message of a copied or old data folder reaches the listener (Rule I2).
+// - A node with older data votes only after all members have run a new program (Rule U3).
+// - No message of a copied or old data directory reaches the listener (Rule I2).
 // - The bytes that wait for a link are bounded, and heartbeats pass them (Rule Q5).
 //
 // ## Where to read first

@@ -31,8 +31,6 @@ package struct MoveProgress: Sendable {
     /// The time in which a node measures its disk and reports it.
     private static let measuringDelay = TimeSpan.seconds(2)
 
-    /// Whether leaders report their copies. Otherwise, no move counts as stalled.
-    package var isReported = false
     private var moves: [TabletID: Move] = [:]
     /// The last progress of a copy, for each tablet. A voter that lags also gets a copy.
     private var copying: [TabletID: Instant] = [:]
@@ -111,7 +109,7 @@ package struct MoveProgress: Sendable {
     ///
     /// - Parameter isUnheard: whether the tablet's leader has not even begun the move.
     mutating func remedy(for tablet: TabletID, isUnheard: Bool, now: Instant) -> Remedy? {
-        guard isReported, var move = moves[tablet], !isPlanted(.stuckMoveStays) else { return nil }
+        guard var move = moves[tablet], !isPlanted(.stuckMoveStays) else { return nil }
         let isUnreached = move.unreachedAt.map { now < $0 + Self.reportLife } ?? false
         let end =
             isUnreached || isUnheard

@@ -61,9 +61,6 @@ package struct Placement: Sendable {
         package var hasLocalReads: Bool
         /// The only cities that may have replicas; empty if all cities may (Rule G3).
         package var onlyIn: [String] = []
-        /// Whether the tablet gets fewer voters if only these survive the loss (Rule G1). False
-        /// during an upgrade, because an older planner would add the voters again.
-        package var putsSurvivalFirst = false
         /// Whether an operator has lifted the acknowledgement rule (Rule C13). The voters stay
         /// where the rule needs them.
         package var isLifted = false
@@ -170,9 +167,6 @@ package struct Placement: Sendable {
     package var tablets: [Tablet]
     /// Whether the cluster has lost nodes in a recovery (Rule C10).
     package var isAfterRecovery = false
-    /// Whether replicas move for the sake of ``Copysets``. False during an upgrade, because an older
-    /// planner would move them back.
-    package var keepsCopysets = false
 
     package init(nodes: [Node], tablets: [Tablet]) {
         self.nodes = nodes
@@ -206,12 +200,15 @@ package struct Placement: Sendable {
                 if tablets[place].replicas < nodes.count { planner.isHandled[place] = true }
             }
         }
+        planner.checkInvariants()
         planner.rescue(&history, now: now)
         planner.repair()
         planner.bringToPolicy(&history, now: now)
         planner.bringToAcknowledgement()
         planner.bringLearners(&history, now: now)
-        (history.progress, history.obstacles) = (planner.progress, planner.obstacles)
+        planner.checkInvariants()
+        history.progress = planner.progress
+        history.obstacles = planner.obstacles
         // The remaining steps can wait for the end of a snapshot, which they would abort.
         for place in tablets.indices where history.progress.isCopying(tablets[place].id) {
             planner.isHandled[place] = true
@@ -223,6 +220,7 @@ package struct Placement: Sendable {
         planner.transferFromNodesThatMayNotLead()
         planner.sendLeadersHome(&history, now: now)
         planner.balanceLeaders(&history, now: now)
+        planner.checkInvariants()
         return planner.steps
     }
 

@@ -105,6 +105,10 @@ extension Planner {
 
     /// Adds the step that transfers the leadership of a tablet to a node.
     mutating func transfer(_ place: Int, to node: Int) {
+        precondition(
+            tablets[place].voters.contains { $0.node == nodes[node].id },
+            "tablet \(tablets[place].id): node \(nodes[node].id) would lead, and the voters are "
+                + "\(tablets[place].voters)")
         if let from = self.index(of: tablets[place].leader) { leaderCounts[from] -= 1 }
         leaderCounts[node] += 1
         isHandled[place] = true

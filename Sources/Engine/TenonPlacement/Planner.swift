@@ -55,7 +55,7 @@ struct Planner {
             if let place = index(of: tablet.leader) { leaderCounts[place] += 1 }
         }
         isHandled = tablets.map { !canChangeMembers($0) }
-        if placement.keepsCopysets, nodes.count >= Copysets.nodesMin {
+        if nodes.count >= Copysets.nodesMin {
             tolerance = replicaCounts.reduce(0, +) / (nodes.count * Self.toleranceDivisor)
         }
     }
@@ -112,7 +112,11 @@ struct Planner {
     func isAlive(_ member: Member) -> Bool { node(member.node)?.isAlive ?? false }
 
     mutating func count(_ node: NodeID, _ change: Int) {
-        if let place = index(of: node) { replicaCounts[place] += change }
+        guard let index = index(of: node) else { return }
+        precondition(
+            replicaCounts[index] + change >= 0,
+            "node \(node) has \(replicaCounts[index]) replicas, which cannot change by \(change)")
+        replicaCounts[index] += change
     }
 
     /// Whether the live voters of a tablet can commit a change of members.
@@ -172,6 +176,10 @@ struct Planner {
     mutating func retarget(
         _ place: Int, _ target: [Member], _ nextReplica: ReplicaID
     ) {
+        precondition(
+            nextReplica >= tablets[place].nextReplica,
+            "tablet \(tablets[place].id): the next replica's number would fall from "
+                + "\(tablets[place].nextReplica) to \(nextReplica)")
         for member in tablets[place].wanted { count(member.node, -1) }
         for member in target { count(member.node, 1) }
         let acknowledgement = acknowledgement(of: target, for: tablets[place])

@@ -16,6 +16,7 @@ extension VoterLayout {
         let able = nodes.indices.filter { nodes[$0].keepsReplicas && view.admits($0) }
         let most = Placement.votersWanted(replicas, nodes: usable(able))
         let count = survivingCount(atMost: most, on: able, policy) ?? most
+        precondition(count <= most && count % 2 == 1, "\(count) voters of at most \(most)")
         let fewer = 2 * usable(able.filter { !nodes[$0].yieldsMajority }) - 1
         let rule = policy.isLifted ? .majority : policy.acknowledgement
         guard view.hasDrains, fewer >= Self.votersMin, fewer < count,
@@ -27,11 +28,10 @@ extension VoterLayout {
 
     /// Returns the policy of the directory and the audit log, which survive the largest loss that
     /// these nodes allow.
-    package func systemPolicy(putsSurvivalFirst: Bool) -> Placement.Policy {
+    package func systemPolicy() -> Placement.Policy {
         let able = nodes.indices.filter { nodes[$0].keepsReplicas }
         let most = Placement.votersWanted(Self.systemReplicas, nodes: usable(able))
         var policy = Placement.Policy(survive: highestLevel(most, isAble: able.contains))
-        policy.putsSurvivalFirst = putsSurvivalFirst
         for level in FailureLevel.allCases where level > policy.survive {
             var higher = policy
             higher.survive = level
@@ -48,8 +48,7 @@ extension VoterLayout {
         -> Int?
     {
         // Founders report their localities one by one. No voter must leave in the meantime.
-        guard policy.putsSurvivalFirst, policy.survive > .node || hasSharedHosts,
-            most > Self.votersMin,
+        guard policy.survive > .node || hasSharedHosts, most > Self.votersMin,
             able.allSatisfy({ isKnown($0, at: policy.survive) }), !isPlanted(.votersBeforeSurvival)
         else { return nil }
         let view = under(policy, ignoringDrains: true)

@@ -1,7 +1,9 @@
 package import TenonCore
+import TenonDataDirectory
 package import TenonLog
 import TenonNode
 import TenonRaft
+import TenonReplica
 package import TenonWire
 
 /// Applies a plan to the data folder of a survivor (Rule C10), in four steps:
@@ -118,7 +120,7 @@ package enum FolderRecovery {
 
     /// Saves the abandoned tablets and the directory, and then the new epoch and the lost nodes.
     private static func begin(
-        _ plan: RecoveryPlan, in folder: inout NodeFolder, _ fileSystem: any FileSystem
+        _ plan: RecoveryPlan, in folder: inout DataDirectory, _ fileSystem: any FileSystem
     ) throws(RecoveryError) {
         var identity = folder.identity
         identity.epoch = plan.newEpoch
@@ -168,8 +170,9 @@ extension SurvivorFolder {
         return records
     }
 
-    /// Returns the last entry of `copy` that stays, which is one of `entries` after an interruption.
-    /// Returns nil if the copy is not the chosen one, and has none of the entries that are cut.
+    /// Returns the last entry of `copy` that stays, which is one of `entries` after an
+    /// interruption. Returns nil if the copy is not the chosen one, and has none of the entries
+    /// that are cut.
     private func lastKept(
         of copy: SurvivorReport.Tablet, before entries: [Entry], _ tablet: RecoveryPlan.Tablet
     ) throws(RecoveryError) -> LogIndex? {
@@ -258,7 +261,7 @@ private struct PlanFile {
     let fileSystem: any FileSystem
     let keys: FolderKeys?
 
-    private var path: String { "\(directory)/\(NodeFolder.recoveryPlanName)" }
+    private var path: String { "\(directory)/\(DataDirectory.recoveryPlanName)" }
 
     /// Returns the plan; nil if the folder contains no plan.
     func read() throws(RecoveryError) -> RecoveryPlan? {
@@ -269,7 +272,7 @@ private struct PlanFile {
                 at: 0, count: min(file.size(), FolderRecovery.fileBytesMax))
             return try RecoveryPlan(
                 decoding: SealedBox.open(
-                    bytes, purpose: NodeFolder.recoveryPlanName, with: keys?.logKeyring))
+                    bytes, purpose: DataDirectory.recoveryPlanName, with: keys?.logKeyring))
         } catch let error as FileError {
             throw .folder(.file(error))
         } catch {
@@ -280,7 +283,7 @@ private struct PlanFile {
     /// Writes the plan, which is durable when the call returns.
     func write(_ plan: RecoveryPlan) throws(RecoveryError) {
         do throws(FileError) {
-            let name = NodeFolder.recoveryPlanName
+            let name = DataDirectory.recoveryPlanName
             try fileSystem.replace(
                 name, in: directory, with: SealedBox.file(name, plan.encoded(), keys?.logKeyring))
         } catch {

@@ -27,7 +27,7 @@ package struct Mending: Hashable, Sendable {
         var entries: [Entry] = []
         for start in stride(from: 0, to: commits.count, by: Mending.commitsPerEntryMax) {
             let some = commits[start...].prefix(Mending.commitsPerEntryMax)
-            var batch = CommandBatchBuilder(logicVersion: .safeDefaults)
+            var batch = CommandBatchBuilder(clusterVersion: .safeDefaults)
             batch.append(steps: some.map { .commit($0.id, $0.decision) })
             entries.append(
                 Entry(

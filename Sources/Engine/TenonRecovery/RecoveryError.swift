@@ -1,6 +1,7 @@
 package import TenonCore
+package import TenonDataDirectory
 package import TenonLog
-package import TenonNode
+import TenonNode
 
 /// The reason why a step of an operator's recovery was refused (Rule C10). The description also
 /// tells the operator the remedy.
@@ -118,7 +119,7 @@ package enum RecoveryError: Error, Sendable, CustomStringConvertible {
                 + "make a new plan with its report"
         case .otherPlanUnderWay(let directory):
             "\(directory) has another recovery that did not come to its end: carry that one out "
-                + "with \(directory)/\(NodeFolder.recoveryPlanName) as its plan"
+                + "with \(directory)/\(DataDirectory.recoveryPlanName) as its plan"
         case .changedSincePlan(let directory, let tablet, let what):
             "tablet \(tablet) in \(directory) is not as it was when the plan was made (\(what)): "
                 + "read the survivors again and make a new plan"

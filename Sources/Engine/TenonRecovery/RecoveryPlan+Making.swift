@@ -28,9 +28,9 @@ extension RecoveryPlan {
         using generator: inout some RandomNumberGenerator
     ) throws(RecoveryError) -> RecoveryPlan {
         try requireOneCluster(reports)
-        // Before logic version 5, an older program may have to apply the plan (Rule U1).
-        let isCombining = reports.contains { $0.directory.logic.inForce >= .combining }
-        let reports = isCombining ? WitnessLogs.joined(reports) : reports
+        // Before cluster version 5, an older program may have to apply the plan (Rule U1).
+        let hasVersion5 = reports.contains { $0.directory.logic.inForce >= .rangeTransactions }
+        let reports = hasVersion5 ? WitnessLogs.joined(reports) : reports
         let survey = try SurvivorSurvey(reports, lost: names)
         var plan = RecoveryPlan(
             cluster: reports[0].cluster, epoch: reports[0].epoch,
@@ -56,7 +56,7 @@ extension RecoveryPlan {
             guard plan.newTablets.isEmpty else { throw .notCreatedYet(plan.newTablets) }
             throw .nothingToDo(lost: survey.lost.map(\.name))
         }
-        if isCombining {
+        if hasVersion5 {
             survey.restoreDirectory(in: &plan)
             let evidence = TwoSiteEvidence(reports: reports, directory: survey.directory)
             plan.complete = evidence.completeTablets(of: plan)

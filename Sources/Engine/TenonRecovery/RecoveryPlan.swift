@@ -38,10 +38,11 @@ package struct RecoveryPlan: Hashable, Sendable {
     package var unchecked: [TabletID] = []
     /// The records that replace those of tablet 1; nil if no survivor knows newer ones.
     package var directory: RestoredDirectory?
-    /// Whether the recovered directory is known to list all survivors. This needs logic version 5.
+    /// Whether the recovered directory is known to list all survivors. This needs cluster version
+    /// 5.
     var listsAllSurvivors = false
-    /// The tablets that lose no acknowledged write, unless an operator has lifted their rule unknown
-    /// to the survivors (Rule C13). This needs logic version 5.
+    /// The tablets that lose no acknowledged write, unless an operator has lifted their rule
+    /// unknown to the survivors (Rule C13). This needs cluster version 5.
     package var complete: [TabletID] = []
 
     /// The survivors without a copy of the recovered directory, which may be older than their join.
@@ -127,7 +128,7 @@ package struct RecoveryPlan: Hashable, Sendable {
         package var isOutdated: Bool
         /// The copies of all survivors, including the chosen copy, sorted by node.
         package var copies: [Copy]
-        /// Nil if the chosen log keeps its transactions whole as it is. Needs logic version 7.
+        /// Nil if the chosen log keeps its transactions whole as it is. Needs cluster version 7.
         var mending: Mending?
 
         package init(
@@ -170,7 +171,7 @@ package struct RecoveryPlan: Hashable, Sendable {
 ///     missing · tablet count 4 · tablets · abandoned count 4 · tablet 8… ·
 ///     new tablet count 4 · tablet 8… · torn count 4 · torn transactions ·
 ///     (unchecked count 4 · tablet 8…, if there are any or more follows) ·
-///     (lists all survivors 1 · (flag 1, directory), from logic version 5 on) ·
+///     (lists all survivors 1 · (flag 1, directory), from cluster version 5 on) ·
 ///     (complete count 4 · tablet 8…, if there are any or more follows) ·
 ///     ((flag 1, mending) of each tablet, if there is any) · CRC-32C 4
 extension RecoveryPlan {

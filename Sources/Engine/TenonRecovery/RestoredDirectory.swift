@@ -3,8 +3,8 @@ import TenonKV
 import TenonRaft
 import TenonWire
 
-/// The nodes, keyspaces and tablets that the survivors know, if the chosen copy of tablet 1 is older
-/// (Rule C10). The recovery appends these records to the log of that copy.
+/// The nodes, keyspaces and tablets that the survivors know, if the chosen copy of tablet 1 is
+/// older (Rule C10). The recovery appends these records to the log of that copy.
 ///
 /// Each node saves a copy of the directory, also without a replica of tablet 1. Such a copy is a
 /// committed state, but can lack the last second. The survivors' replicas supply later splits.
@@ -103,7 +103,7 @@ package struct RestoredDirectory: Hashable, Sendable {
         var (entries, base) = ([Entry](), content.version.next)
         var rest = operations.map { Bytes(Command(operation: $0).encoded()) }[...]
         while !rest.isEmpty {
-            var batch = CommandBatchBuilder(logicVersion: .combining)
+            var batch = CommandBatchBuilder(clusterVersion: .oldestLive)
             while let command = rest.first, batch.accepts(bytes: command.count) {
                 batch.append(rest.removeFirst())
             }
@@ -134,7 +134,7 @@ package struct RestoredDirectory: Hashable, Sendable {
             operations.append(.put(key: key.bytes, value: Bytes(writer.take()), condition: .none))
         }
         put(.logic, content.logic.encode)
-        if content.logic.inForce >= .combining { put(.repair, content.repair.encode) }
+        if content.logic.inForce >= .rangeTransactions { put(.repair, content.repair.encode) }
         if let encryption = content.encryption { put(.encryption, encryption.encode) }
         if !content.custody.isEmpty { put(.custody, content.custody.encode) }
         for node in content.nodes { put(.node(node.id), node.encode) }

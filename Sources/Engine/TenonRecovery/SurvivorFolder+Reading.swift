@@ -1,8 +1,12 @@
 package import TenonCore
+import TenonDataDirectory
 import TenonKV
 package import TenonLog
 import TenonRaft
 import TenonNode
+import TenonNodeLoop
+import TenonPeerWire
+import TenonReplica
 package import TenonWire
 
 extension SurvivorReport {
@@ -48,7 +52,7 @@ extension SurvivorFolder {
             name: identity.name, folder: folder.directory,
             directory: directory ?? Directory(nodes: [], keyspaces: [], tablets: []),
             tablets: replicas.map(\.report))
-        if report.directory.logic.inForce >= .combining {
+        if report.directory.logic.inForce >= .rangeTransactions {
             report.lastRemoved = recovery.tombstones.map(\.tablet).max()
             report.directoryVersions = replicas.flatMap(\.versions)
                 .suffix(SurvivorReport.directoryVersionsMax)
@@ -197,7 +201,7 @@ extension SurvivorFolder {
         in entries: [Entry], _ machine: StateMachine, _ report: inout SurvivorReport.Tablet
     ) {
         var generation = machine.generation
-        if folder.identity.logicVersion >= .aging { report.generation = generation }
+        if folder.identity.clusterVersion >= .ttlRows { report.generation = generation }
         for entry in entries where entry.index > machine.appliedIndex {
             if let step = MergeStep(entry), step.isLast {
                 generation = step.plan.newGeneration

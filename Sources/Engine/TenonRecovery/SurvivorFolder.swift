@@ -1,4 +1,5 @@
 import TenonCore
+import TenonDataDirectory
 import TenonLog
 import TenonNode
 import TenonWire
@@ -10,7 +11,7 @@ import TenonWire
 /// change, so a folder can be opened any number of times. Damage is not repaired, and damaged
 /// stores are not moved away.
 struct SurvivorFolder {
-    var folder: NodeFolder
+    var folder: DataDirectory
     let log: Log
     let recovery: LogRecovery
     let fileSystem: any FileSystem
@@ -29,7 +30,7 @@ struct SurvivorFolder {
 
     /// Opens the log of a folder that is already locked.
     init(
-        _ folder: NodeFolder, fileSystem: any FileSystem, configuration: LogConfiguration?
+        _ folder: DataDirectory, fileSystem: any FileSystem, configuration: LogConfiguration?
     ) throws(RecoveryError) {
         self.fileSystem = fileSystem
         self.folder = folder
@@ -51,10 +52,10 @@ struct SurvivorFolder {
     /// Locks the folder and reads the node's identity, but does not open the log.
     static func lock(
         _ directory: String, _ fileSystem: any FileSystem, _ masterKey: (any KeyProvider)?
-    ) throws(RecoveryError) -> NodeFolder {
-        let opened: NodeFolder?
+    ) throws(RecoveryError) -> DataDirectory {
+        let opened: DataDirectory?
         do throws(FolderError) {
-            opened = try NodeFolder.openStopped(
+            opened = try DataDirectory.openStopped(
                 directory, fileSystem: fileSystem, masterKey: masterKey)
         } catch {
             throw .folder(error)

@@ -5,9 +5,9 @@ import TenonWire
 /// The bytes of a survivor's report, little-endian.
 ///
 ///     magic 4 · version 2 · cluster 16 · epoch 8 · node 4 · name · folder · directory
-///     tablet count 4 · tablets · generation 8 of each, from logic version 4 on
-///     (flag 1, last removed tablet 8) · version count 4 · version 8…, from logic version 5 on
-///     (flag 1, details of transactions) of each tablet, from logic version 7 on
+///     tablet count 4 · tablets · generation 8 of each, from cluster version 4 on
+///     (flag 1, last removed tablet 8) · version count 4 · version 8…, from cluster version 5 on
+///     (flag 1, details of transactions) of each tablet, from cluster version 7 on
 ///     CRC-32C of all before 4
 extension SurvivorReport {
     private static let magic: UInt32 = 0x5352_4E54  // "TNRS"

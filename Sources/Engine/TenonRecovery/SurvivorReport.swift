@@ -17,9 +17,9 @@ package struct SurvivorReport: Hashable, Sendable {
     package var directory: Directory
     /// The node's replicas, sorted by tablet.
     package var tablets: [Tablet]
-    /// The highest tablet with a tombstone in the node's log; nil below logic version 5.
+    /// The highest tablet with a tombstone in the node's log; nil below cluster version 5.
     var lastRemoved: TabletID?
-    /// The versions of the newest entries in the log of tablet 1; empty below logic version 5.
+    /// The versions of the newest entries in the log of tablet 1; empty below cluster version 5.
     var directoryVersions: [Timestamp] = []
     /// The bound of ``directoryVersions``, far above the changes that a saved copy can lack.
     static let directoryVersionsMax = 4_096

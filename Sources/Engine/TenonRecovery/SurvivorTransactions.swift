@@ -1,7 +1,7 @@
 package import TenonCore
 import TenonKV
-import TenonNode
 import TenonRaft
+import TenonReplica
 
 /// The transactions over tablets that a survivor's replica knows, at the end of its log (Rule S10).
 package struct SurvivorTransactions: Hashable, Sendable {
@@ -19,7 +19,7 @@ package struct SurvivorTransactions: Hashable, Sendable {
     package private(set) var lowestVote: Timestamp?
     /// The newest commits that the store remembers or the log contains, oldest first.
     package private(set) var commits: [Commit] = []
-    /// Nil for a witness, and in a report below logic version 7.
+    /// Nil for a witness, and in a report below cluster version 7.
     var details: Details?
 
     package init() {}
@@ -49,7 +49,8 @@ package struct SurvivorTransactions: Hashable, Sendable {
         self.details = details
     }
 
-    /// Returns the bounds of the commits that neither the store nor the log names, and of `omitted`.
+    /// Returns the bounds of the commits that neither the store nor the log names, and of
+    /// `omitted`.
     private static func forgotten(
         by replica: StoppedReplica, _ unapplied: [Entry], _ omitted: ArraySlice<Commit>
     ) -> ForgottenCommits {

@@ -6,8 +6,8 @@
 // store, and the requests that wait. It also divides a node's turns, elections and space among
 // the replicas.
 //
-// A replica does no I/O. It takes requests, messages and named orders. It answers on the
-// connections of TenonRequestGate, and returns all other work as a `TabletOutput`. Its Raft group,
+// A replica does no I/O. It takes requests, messages and named orders. It returns its answers
+// and all other work as a `TabletOutput`, and knows no connection. Its Raft group,
 // its state machine and its queues are not visible outside this module.
 //
 // ## Invariants
@@ -21,4 +21,5 @@
 // - `Tablet/Tablet.swift`: the components of a replica.
 // - `Writes/Tablet+WritePath.swift`: the way of a write.
 // - `Tablet/Tablet+Ready.swift`: the path from Raft to the log, the followers and the store.
-// - `Tablet/Tablet+Facts.swift`: the facts that the node may know about a replica.
+// - `Tablet/Tablet+Visit.swift`, `TabletStatus.swift` and `TabletCommand.swift`: the ways in which
+//   the node drives a replica, reads it and changes it.

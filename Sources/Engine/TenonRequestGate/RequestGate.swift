@@ -1,5 +1,7 @@
 package import TenonCore
-package import TenonNodeBase
+package import TenonNodeLoop
+import TenonNodeSettings
+package import TenonWaiting
 package import TenonWire
 
 /// The clients of a node: their connections, their rights, and their turns.
@@ -16,7 +18,7 @@ package final class RequestGate {
 
     private let loop: NodeLoop
     private let configuration: NodeConfiguration
-    private(set) var clients: ClientTable
+    let clients: ClientTable
     package let memory: ClientMemory
     package let access: AccessCheck
     package let admission: RequestAdmission
@@ -24,7 +26,9 @@ package final class RequestGate {
 
     /// Creates a gate without connections.
     package init(_ loop: NodeLoop, access: AccessCheck) {
-        (self.loop, configuration, self.access) = (loop, loop.configuration, access)
+        self.loop = loop
+        configuration = loop.configuration
+        self.access = access
         clients = ClientTable(configuration)
         memory = clients.memory
         admission = RequestAdmission(
@@ -48,9 +52,8 @@ package final class RequestGate {
         now: Instant
     ) {
         let client = ClientConnection(
-            id: id, as: credential, memory: memory, admission: admission, meter: meter, now: now)
+            ClientAccount(id: id, as: credential, memory: memory, meter: meter), now: now)
         client.version = hello.versions.agreed(with: configuration.clientProtocols) ?? 0
-        client.followsMerges = hello.followsMerges
         clients.insert(client)
         loop.counters.clientConnections = UInt64(clients.count)
         if let reason = refusal(of: hello, identity) { return dismiss(client, reason) }
@@ -64,8 +67,12 @@ package final class RequestGate {
                 + "\(configuration.clientProtocols.oldest) to "
                 + "\(configuration.clientProtocols.newest)"
         }
+        guard hello.followsMerges else {
+            return "the client is too old for tenon \(Release.version), because its scans would "
+                + "repeat keys after a merge of tablets: build it with a newer TenonClient"
+        }
         if let cluster = identity.cluster, hello.cluster != .none, hello.cluster != cluster {
-            return "this is cluster \(cluster), not \(hello.cluster): check the endpoints"
+            return Goodbye.otherCluster(cluster, than: hello.cluster).reason
         }
         if hello.epoch > identity.epoch, !isPlanted(.epochFenceOff) {
             return "this node is in epoch \(identity.epoch), which a recovery ended "
@@ -80,8 +87,8 @@ package final class RequestGate {
         var welcome = ServerWelcome(
             version: client.version, cluster: identity.cluster ?? .none, node: loop.id,
             epoch: identity.epoch, clusterTime: time ?? .zero)
-        welcome.offersTunnels = client.followsMerges
-        welcome.offersBatches = client.followsMerges
+        welcome.offersTunnels = true
+        welcome.offersBatches = true
         touch(client, client.send(.serverWelcome) { welcome.encode(to: &$0) })
     }
 
@@ -130,8 +137,8 @@ package final class RequestGate {
 
     /// Whether a connection may add `count` requests of `bytes` to those that wait for an answer.
     package func hasMemory(for count: Int, bytes: Int, of client: ClientConnection) -> Bool {
-        client.waiting + count <= configuration.requestsPerConnectionMax
-            && client.admitsRequest(of: bytes)
+        client.account.waiting + count <= configuration.requestsPerConnectionMax
+            && client.account.admitsRequest(of: bytes)
     }
 
     /// The gate's decision about a request that asks for its turn.
@@ -149,12 +156,12 @@ package final class RequestGate {
         for request: Request, of tenant: KeyspaceID, _ waiter: inout RequestWaiter, now: Instant
     ) -> Turn {
         if admission.start(request, of: tenant, for: &waiter, now: now) { return .now }
-        let client = waiter.connection
+        let client = clients[waiter.client.id]
         let excess = admission.enqueue(request, of: tenant, waiter, now: now)
         if let excess { refuse(waiter, excess) } else { reached(.requestQueued) }
-        client.streak.noteExcess(now: now)
+        client?.streak.noteExcess(now: now)
         guard let excess else { return .queued }
-        if let pause = client.streak.beginPause(wait: excess.wait, now: now) {
+        if let client, let pause = client.streak.beginPause(wait: excess.wait, now: now) {
             loop.effects.clientsToPause.append((client.id, pause))
         }
         return .refused
@@ -194,16 +201,93 @@ package final class RequestGate {
 
     // MARK: Answers
 
-    /// Answers a request that no tablet has.
-    package func answer(_ waiter: RequestWaiter, _ answer: Answer) {
-        touch(waiter.connection, waiter.connection.answer(waiter, answer))
+    /// Delivers the replies of a replica.
+    package func deliver(_ replies: borrowing Replies) {
+        for entry in replies.applied { meter.count(entry) }
+        for ticket in replies.freedTickets { admission.finish(ticket, isServed: false) }
+
+        // Most answers go to the same client as the answer before them.
+        var client: ClientConnection?
+        let frames = replies.frames.count == 0 ? nil : Bytes(replies.frames.bytes)
+        let answers = replies.answers
+        let span = answers.span
+        for index in span.indices { deliver(span[index], in: frames, lastClient: &client) }
+        for read in replies.held { hold(read) }
     }
 
-    /// Notes connections to which a tablet has sent their first output of this turn.
-    package func noteOutput(of touched: [ClientConnection]) { clients.touch(touched) }
+    private func deliver(
+        _ reply: borrowing Replies.Reply, in frames: Bytes?,
+        lastClient client: inout ClientConnection?
+    ) {
+        if client?.account !== reply.waiter.client { client = clients[reply.waiter.client.id] }
+        if let frame = reply.frame, let frames {
+            end(reply.waiter, with: reply.answer, on: client) { $0.send(frame: frames[frame]) }
+        } else {
+            answer(reply.waiter, reply.answer, on: client)
+        }
+    }
+
+    /// Answers a request, unless the answer must wait for the audit log.
+    package func answer(_ waiter: RequestWaiter, _ answer: Answer) {
+        self.answer(waiter, answer, on: clients[waiter.client.id])
+    }
+
+    /// - Parameter client: nil if the connection is closed.
+    private func answer(_ waiter: RequestWaiter, _ answer: Answer, on client: ClientConnection?) {
+        if waiter.isBatch {
+            // A document is the common answer of a batch. A refusal goes to each of its requests.
+            guard case .document(let body) = answer else {
+                for single in waiter.singles { send(answer, to: single, on: client) }
+                return
+            }
+            end(waiter, with: answer, on: client) { $0.send(.answerBatch) { $0.raw(body) } }
+        } else if let followUp = waiter.followUp {
+            if let due = followUp.finish(waiter, answer) { send(due, to: waiter, on: client) }
+        } else {
+            send(answer, to: waiter, on: client)
+        }
+    }
+
+    private func send(_ answer: Answer, to waiter: RequestWaiter, on client: ClientConnection?) {
+        end(waiter, with: answer, on: client) { $0.send(answer, to: waiter) }
+    }
+
+    /// Frees the memory and the place of a request, lets `send` append its answer, and counts it.
+    @inline(__always)
+    private func end(
+        _ waiter: RequestWaiter, with answer: Answer, on client: ClientConnection?,
+        send: (ClientConnection) -> Bool
+    ) {
+        waiter.client.ended(waiter)
+        if waiter.ticket.isHeld {
+            let isServed = if case .refusal = answer { false } else { true }
+            admission.finish(waiter.ticket, isServed: isServed)
+        }
+        guard let client else { return meter.answered(waiter, with: answer, bytes: 0) }
+        let before = client.outputBytes
+        touch(client, send(client))
+        meter.answered(waiter, with: answer, bytes: client.outputBytes - before)
+    }
+
+    /// Keeps a read until its client has read other answers. If the client is gone, the read ends.
+    private func hold(_ read: HeldRead) {
+        guard let client = clients[read.waiter.client.id] else {
+            read.waiter.followUp?.abandon()
+            return
+        }
+        reached(.readHeldForClient)
+        if !client.holdsReads { clients.add(holding: client) }
+        client.hold(read)
+    }
+
+    /// Whether a held read can be served now.
+    package var canServeHeldReads: Bool { clients.canServeHeldReads }
+
+    /// Removes and returns the next held reads that can be served now.
+    package func takeHeldReads() -> [HeldRead] { clients.takeHeldReads() }
 
     private func touch(_ client: ClientConnection, _ isFirst: Bool) {
-        if isFirst { clients.touch([client]) }
+        if isFirst { clients.touch(client) }
     }
 
     /// Sends the answers that waited for the audit log, and passes all output to the server.

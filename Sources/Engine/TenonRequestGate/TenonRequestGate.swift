@@ -16,4 +16,4 @@
 //
 // - `RequestGate.swift`: the interface.
 // - `Access/AccessCheck.swift`: the rights of a request.
-// - `Clients/ClientConnection.swift`: the accounting of requests and answers.
+// - `Clients/ClientConnection.swift`: the frames for a client, and its held reads.

@@ -77,7 +77,7 @@ package struct BackupCheck: Hashable, Sendable, WireValue {
 }
 
 extension [BackupRecord] {
-    /// Whether the checks need a place, which they get only from logic version 7 on.
+    /// Whether the checks need a place, which they get only from cluster version 7 on.
     package var hasChecks: Bool { contains { $0.check != nil } }
 
     /// Layout: (flag 1, check) for each record.
@@ -99,8 +99,8 @@ extension BackupRecord: WireValue {
     /// The longest interval.
     package static let intervalMax = TimeSpan.days(31)
 
-    /// Layout: name · agent · run 8 · interval in nanoseconds 8 · held from 8 · complete through 8 ·
-    /// reported at 8.
+    /// Layout: name · agent · run 8 · interval in nanoseconds 8 · held from 8 · complete through 8
+    /// · reported at 8.
     package func encode(to writer: inout ByteWriter) {
         writer.lengthPrefixed(name)
         agent.encode(to: &writer)
@@ -130,15 +130,6 @@ package enum BackupOrder: Hashable, Sendable {
     case progress(BackupRecord)
     /// Deletes the record with this name.
     case end(String)
-
-    /// The logic version that must be in force for this order (Rule U1).
-    var logicVersion: LogicVersion {
-        switch self {
-        case .begin(let record), .progress(let record):
-            record.check == nil ? .backups : .safeDefaults
-        case .end: .backups
-        }
-    }
 }
 
 extension BackupOrder: WireValue {

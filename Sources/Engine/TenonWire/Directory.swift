@@ -103,7 +103,7 @@ package struct Directory: Hashable, Sendable {
     ///
     ///     cluster 16 · epoch 8 · member list digest 8 · version 8 · node count 4 · nodes ·
     ///     keyspace count 4 · keyspaces · tablet count 4 · tablets · drill count 4 · drills ·
-    ///     logic versions 4 · later fields (backup count 4 · backups · drop count 4 · drops ·
+    ///     cluster versions 4 · later fields (backup count 4 · backups · drop count 4 · drops ·
     ///     the options of each keyspace · safeguards · encryption · verification · comparison ·
     ///     the other addresses of each node · repair · the later part of the safeguards · custody ·
     ///     obstacles · the checks of the backups)

@@ -37,7 +37,7 @@ package enum DirectoryKey: Hashable, Sendable {
     case encryption
     /// The ``KeyCustody``; missing while it is empty.
     case custody
-    /// The ``ClusterLogic``; missing while the cluster has the first logic version.
+    /// The ``ClusterLogic``; missing while the cluster has the first cluster version.
     case logic
     /// The list of ``BackupRecord``; missing before the first backup.
     case backups

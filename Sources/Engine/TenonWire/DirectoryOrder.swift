@@ -42,8 +42,8 @@ package enum DirectoryOrder: Hashable, Sendable {
     case recordVerification(VerificationRecord)
     /// Changes the plan for encryption at rest.
     case key(KeyOrder)
-    /// Requires the next logic version of all members. The order cannot be undone (Rule U1).
-    case raiseLogic(to: LogicVersion)
+    /// Requires the next cluster version of all members. The order cannot be undone (Rule U1).
+    case raiseLogic(to: ClusterVersion)
     /// Changes the record of a backup.
     case backup(BackupOrder)
     /// Carries out a drain, a removal or a move, even if a keyspace then survives less (Rule R6).
@@ -173,18 +173,10 @@ package enum DirectoryOrder: Hashable, Sendable {
             let record = try DrillRecord(from: &reader)
             self = .recordDrill(record, report: try ReportDigests(from: &reader))
         case 62: self = .recordVerification(try VerificationRecord(from: &reader))
-        case 70: self = .raiseLogic(to: try reader.identifier(LogicVersion.self))
+        case 70: self = .raiseLogic(to: try reader.identifier(ClusterVersion.self))
         case 80: self = .backup(try BackupOrder(from: &reader))
         case 95: self = .key(try KeyOrder(from: &reader))
         default: throw .unknownKind(field: "directory order", value: UInt64(kind))
         }
-    }
-}
-
-extension Directory {
-    /// Returns `order` in the form that may lower what a keyspace survives. Before logic version 6,
-    /// every order may.
-    package func forcing(_ order: DirectoryOrder) -> DirectoryOrder {
-        logic.inForce >= .judging ? .forced(order) : order
     }
 }

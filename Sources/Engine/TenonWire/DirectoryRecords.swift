@@ -29,7 +29,7 @@ extension Directory {
         package var name: String
         /// `HOST:PORT`, with an IPv6 host in brackets.
         package var address: String
-        /// The node's addresses in further networks. Needs ``LogicVersion/combining``.
+        /// The node's addresses in further networks.
         package var otherAddresses: [String] = []
         /// The text of the node's ``Locality``; empty if the operator gave none.
         package var locality: String

@@ -43,7 +43,7 @@ package struct ProtocolRange: Hashable, Sendable {
 /// The first frame of a client.
 ///
 /// Layout: versions 4 · cluster id 16 (0 = any) · highest epoch seen 8 · token, from version 3 ·
-/// logic version of the library 1, from logic version 5 ·
+/// cluster version of the library 1, from cluster version 5 ·
 /// fields of later versions, which this version ignores.
 package struct ClientHello: Hashable, Sendable {
     package var versions: ProtocolRange
@@ -51,8 +51,9 @@ package struct ClientHello: Hashable, Sendable {
     package var epoch: Epoch
     /// The service token as whose principal the client acts; empty for none.
     package var token: Secret
-    /// Whether the library's scans and exports keep their positions in a merge (Rules M7, M8).
-    package var followsMerges = false
+    /// Whether the library's scans and exports keep their positions in a merge (Rule M7). Nodes
+    /// refuse older libraries.
+    package var followsMerges = true
 
     /// The longest token, in bytes.
     package static let tokenBytesMax = 256
@@ -71,7 +72,7 @@ package struct ClientHello: Hashable, Sendable {
         writer.identifier(cluster)
         writer.identifier(epoch)
         if versions.newest >= 3 { writer.lengthPrefixed(token.revealed) }
-        if followsMerges { writer.uint8(UInt8(LogicVersion.combining.rawValue)) }
+        if followsMerges { writer.uint8(UInt8(ClusterVersion.rangeTransactions.rawValue)) }
     }
 
     package init(from body: Bytes) throws(DecodingError) {
@@ -83,14 +84,15 @@ package struct ClientHello: Hashable, Sendable {
             versions.newest < 3
             ? .empty
             : Secret(try reader.lengthPrefixedBytes("token", atMost: ClientHello.tokenBytesMax))
-        if !reader.isAtEnd { followsMerges = try reader.uint8() >= LogicVersion.combining.rawValue }
+        let library = reader.isAtEnd ? 0 : try reader.uint8()
+        followsMerges = library >= ClusterVersion.rangeTransactions.rawValue
     }
 }
 
 /// A node's answer to the hello of a client.
 ///
-/// Layout: version 2 · cluster id 16 · node 4 · epoch 8 · cluster time 8 · flags 1, unless they are 0
-/// (1 = tunnels, 2 = batches) · fields of later versions, which this version ignores.
+/// Layout: version 2 · cluster id 16 · node 4 · epoch 8 · cluster time 8 · flags 1, unless they are
+/// 0 (1 = tunnels, 2 = batches) · fields of later versions, which this version ignores.
 package struct ServerWelcome: Hashable, Sendable {
     /// The highest protocol version that both ends support. Both ends use this version from now on.
     package var version: UInt16
@@ -157,6 +159,18 @@ package struct Goodbye: Hashable, Sendable {
     /// The answer of a node with TLS to a connection without TLS.
     package static let plaintext = Goodbye(
         reason: "this cluster requires TLS: give --certs DIR", isDenial: true)
+
+    /// The beginning of ``otherCluster(_:than:)``. The layout has no code for a reason, and clients
+    /// refuse further bytes. So these words are the code, and never change.
+    private static let otherClusterCode = "this is cluster "
+
+    /// The answer of a node of `cluster` to a client that expects another cluster.
+    package static func otherCluster(_ cluster: ClusterID, than expected: ClusterID) -> Goodbye {
+        Goodbye(reason: otherClusterCode + "\(cluster), not \(expected): check the endpoints")
+    }
+
+    /// Whether this is an ``otherCluster(_:than:)``.
+    package var isOfOtherCluster: Bool { reason.hasPrefix(Self.otherClusterCode) }
 
     /// Returns the goodbye as a whole frame.
     package func framed() -> [UInt8] {

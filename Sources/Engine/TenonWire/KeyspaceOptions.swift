@@ -3,7 +3,7 @@ package import TenonCore
 /// The settings of a keyspace that were added after release 0.2.0-dev, as tagged fields.
 ///
 /// A reader keeps the fields that it does not know, so a new setting needs no new format. A missing
-/// field means the default. Options need ``LogicVersion/aging`` (Rule U1).
+/// field means the default.
 package struct KeyspaceOptions: Hashable, Sendable {
     /// The number of a setting.
     package struct Tag: Hashable, Sendable {
@@ -32,14 +32,6 @@ package struct KeyspaceOptions: Hashable, Sendable {
 
     package var isEmpty: Bool { fields.isEmpty }
     package var tags: [Tag] { fields.map(\.tag) }
-
-    /// The logic version that must be in force for an order with these options (Rule U1).
-    package var logicVersion: LogicVersion {
-        if self[.splitsByLoad] != nil || self[.restoring] != nil { return .combining }
-        if self[.lift] != nil { return .combining }
-        if self[.onlyIn] != nil { return .combining }
-        return isEmpty ? .first : .aging
-    }
 
     /// The value of a setting. In an order, an empty value restores the default.
     package subscript(tag: Tag) -> Bytes? {

@@ -2,7 +2,7 @@ package import TenonCore
 
 /// The reason why tablets of a keyspace do not get the replicas that they need (Rule R7).
 ///
-/// The directory's leader records the obstacles. Needs ``LogicVersion/judging``.
+/// The directory's leader records the obstacles.
 package struct MoveObstacle: Hashable, Sendable {
     /// The kind of an obstacle. A client keeps a kind that it does not know.
     package struct Cause: Hashable, Sendable {

@@ -19,7 +19,7 @@ extension NodeStatus {
     ///     node 4 · name · cluster 16 · boot 8 · epoch 8 · uptime 8 · state · security ·
     ///     counters (count 4, 8 each) · peers (count 4) · tablets (count 4) · clock ·
     ///     warnings (count 4) · audit tablet 8 · unready reasons (count 4) · release ·
-    ///     HTTP origin · logic versions 4 · client protocol 2 ·
+    ///     HTTP origin · cluster versions 4 · client protocol 2 ·
     ///     later fields: the space of the first tablets (count 4) · (flag 1, encryption) ·
     ///     time ahead 8 · for each peer: rate 8, queue 8, full 1 · (flag 1, master key) ·
     ///     the subject of each warning
@@ -97,8 +97,8 @@ extension NodeStatus {
         unreadyReasons = try reader.list("reasons", atMost: NodeStatus.warningsMax)
         release = try String(from: &reader)
         httpOrigin = try String(from: &reader)
-        programLogic = try reader.identifier(LogicVersion.self)
-        folderLogic = try reader.identifier(LogicVersion.self)
+        programLogic = try reader.identifier(ClusterVersion.self)
+        folderLogic = try reader.identifier(ClusterVersion.self)
         clientProtocol = try reader.uint16()
         var later = try reader.laterFields()
         guard !later.isAtEnd else { return }

@@ -22,10 +22,10 @@ package struct NodeStatus: Hashable, Sendable {
     package var unreadyReasons: [String] = []
     /// The version of the node's program.
     package var release = Release.version
-    /// The newest logic version that the node's program knows.
-    package var programLogic = LogicVersion.newest
-    /// The logic version in the node's data folder. Older programs refuse the folder (Rule U1).
-    package var folderLogic = LogicVersion.first
+    /// The newest cluster version that the node's program knows.
+    package var programLogic = ClusterVersion.newest
+    /// The cluster version in the node's data folder. Older programs refuse the folder (Rule U1).
+    package var folderLogic = ClusterVersion.first
     /// The oldest protocol version among the connected clients; 0 without clients.
     package var clientProtocol: UInt16 = 0
     /// The start of the node's HTTP addresses, such as `https://10.0.0.1:7601`; empty for none.

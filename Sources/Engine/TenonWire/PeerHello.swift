@@ -76,13 +76,13 @@ package struct PeerIdentity: Hashable, Sendable {
 
 /// The first frame in each direction of a connection between nodes.
 ///
-/// Layout: versions 4 · logic version 2 · stream 1 · receiver 4 · identity · (tag 1, address ·
+/// Layout: versions 4 · cluster version 2 · stream 1 · receiver 4 · identity · (tag 1, address ·
 /// unlisted in 8) · (tag 1, boots · remembered) · fields of later versions, which this version
 /// ignores.
 package struct PeerHello: Hashable, Sendable {
     package var versions: ProtocolRange
-    /// The newest logic version that this node applies (Rule S6).
-    package var logicVersion: LogicVersion
+    /// The newest cluster version that this node applies (Rule S6).
+    package var clusterVersion: ClusterVersion
     package var stream: PeerStream
     /// The node that the sender expects at the other end.
     package var receiver: NodeID
@@ -91,7 +91,7 @@ package struct PeerHello: Hashable, Sendable {
     package var address = ""
     /// The version of the sender's directory, if that directory lacks the receiver; zero otherwise.
     package var unlistedIn = Timestamp.zero
-    /// The starts of the sender's last boots, including this boot; empty before logic version 5.
+    /// The starts of the sender's last boots, including this boot; empty before cluster version 5.
     package var boots: [BootPoint] = []
     /// The sender's memories of the receiver. They travel only together with ``boots``.
     package var remembered: [BootPoint] = []
@@ -103,17 +103,17 @@ package struct PeerHello: Hashable, Sendable {
             BootPoint(boot: identity.boot, nonce: identity.nonce, position: start), after: boots)
     }
 
-    /// The byte before the fields that came with logic version 4.
+    /// The byte before the fields that came with cluster version 4.
     private static let placeTag: UInt8 = 4
-    /// The byte before the fields that came with logic version 5.
+    /// The byte before the fields that came with cluster version 5.
     private static let bootsTag: UInt8 = 5
 
     package init(
-        versions: ProtocolRange = .current, logicVersion: LogicVersion = .newest,
+        versions: ProtocolRange = .current, clusterVersion: ClusterVersion = .newest,
         stream: PeerStream, receiver: NodeID, identity: PeerIdentity
     ) {
         self.versions = versions
-        self.logicVersion = logicVersion
+        self.clusterVersion = clusterVersion
         self.stream = stream
         self.receiver = receiver
         self.identity = identity
@@ -121,7 +121,7 @@ package struct PeerHello: Hashable, Sendable {
 
     package func encode(to writer: inout ByteWriter) {
         versions.encode(to: &writer)
-        writer.identifier(logicVersion)
+        writer.identifier(clusterVersion)
         writer.uint8(stream.rawValue)
         writer.identifier(receiver)
         identity.encode(to: &writer)
@@ -138,7 +138,7 @@ package struct PeerHello: Hashable, Sendable {
     package init(from body: Bytes) throws(DecodingError) {
         var reader = ByteReader(body)
         versions = try ProtocolRange(from: &reader)
-        logicVersion = try reader.identifier(LogicVersion.self)
+        clusterVersion = try reader.identifier(ClusterVersion.self)
         let streamByte = try reader.uint8()
         guard let stream = PeerStream(rawValue: streamByte) else {
             throw .unknownKind(field: "stream", value: UInt64(streamByte))

@@ -130,26 +130,12 @@ extension RequestBody {
         }
     }
 
-    /// The logic version that must be in force for this request (Rule U1).
-    package var logicVersion: LogicVersion {
+    /// The cluster version that must be in force for this request (Rule U1).
+    package var clusterVersion: ClusterVersion {
         switch self {
-        case .keys(.beginExport), .keys(.confirmExport), .direct(.key(.custody)): .combining
-        case .keys, .direct(.key): .aging
-        case .backup: .backups
-        case .direct(.backup(let order)): order.logicVersion
-        case .direct(.repair): .combining
-        case .direct(.forced): .judging
-        case .compact, .lifetime: .aging
         case .cut: .safeDefaults
-        case .direct(.site): .combining
-        case .direct(.access(.consentToSuccessor)): .judging
-        case .direct(.recordDrill(_, .some)), .direct(.recordVerification): .combining
-        case .direct(.access(.safeguard(let order))): order.logicVersion
-        case .direct(.createKeyspace(_, let settings)), .direct(.alterKeyspace(_, let settings)):
-            settings.options.logicVersion
-        case .scan(let scan): scan.holdsHistory ? .first : .aging
-        case .write(let command) where !command.isEmpty:
-            command[0] == CommandKind.raiseSessionFloor.rawValue ? .backups : .first
+        case .direct(.backup(.begin(let record))), .direct(.backup(.progress(let record))):
+            record.check == nil ? .first : .safeDefaults
         default: .first
         }
     }
@@ -169,8 +155,8 @@ package struct ScanRequest: Hashable, Sendable {
     package var staleness: Staleness
     /// The token of the previous page; nil for the first page.
     package var page: Bytes?
-    /// Whether the tablet keeps the page's version readable for the next page (Rule S4). False
-    /// needs ``LogicVersion/aging``. With a limit of 0, false ends the connection's holds of ``at``.
+    /// Whether the tablet keeps the page's version readable for the next page (Rule S4). With
+    /// a limit of 0, false ends the connection's holds of ``at``.
     package var holdsHistory = true
 
     package static let pageTokenBytesMax = Limits.keyBytesMax + 64

@@ -1,6 +1,6 @@
 package import TenonCore
 
-/// An order for all nodes of a city or a datacenter. Needs ``LogicVersion/combining``.
+/// An order for all nodes of a city or a datacenter.
 package struct SiteOrder: Hashable, Sendable {
     /// The change of the site's nodes.
     package enum Action: UInt8, CaseIterable, Sendable {

@@ -29,7 +29,7 @@
 //       │ ◀─────────────────────────────── PeerHello ─ │
 //       │ ─── peerMessages or peerBulk ──────────────▶ │
 //
-// TenonNodeBase defines the content of `peerMessages` and `peerBulk`.
+// TenonPeerWire defines the content of `peerMessages` and `peerBulk`.
 //
 // ## Invariants
 //

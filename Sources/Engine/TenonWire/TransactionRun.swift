@@ -20,8 +20,6 @@ package struct TransactionRun: Sendable {
     /// The reason why a transaction cannot run over its tablets.
     package enum Obstacle: Error, Hashable, Sendable {
         case tooManyTablets(Int)
-        /// The cluster is below ``LogicVersion/combining``.
-        case deletesRange
         /// The caller knows no tablet for a key, or only one tablet for all keys.
         case noTablet
     }

@@ -162,6 +162,7 @@ package struct EtcdConnection: Sendable {
         guard code != "0" else { return true }
         let text = headers.first(name: "grpc-message") ?? "gRPC status \(code)"
         guard code != "14" else { throw MigrationError.unreachable(text.debugDescription) }
-        throw text.hasSuffix("has been compacted") ? MigrationError.compacted : .etcd(text)
+        let cause = EtcdCause(code: text)
+        throw cause == .compacted ? MigrationError.compacted : .etcd(text, cause: cause)
     }
 }

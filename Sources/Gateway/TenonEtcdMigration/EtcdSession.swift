@@ -37,9 +37,7 @@ package final class EtcdSession: Sendable {
     func call<Answer: Message>(_ method: String, _ request: some Message) async throws -> Answer {
         do {
             return try await current.call(method, request)
-        } catch MigrationError.etcd(let text)
-            where text.hasSuffix("invalid auth token") || text.hasSuffix(" is old")
-        {
+        } catch MigrationError.etcd(_, .staleToken) {
             try await renewToken()
             return try await current.call(method, request)
         }

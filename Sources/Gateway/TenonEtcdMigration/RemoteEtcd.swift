@@ -83,7 +83,7 @@ struct RemoteEtcd: Sendable {
         do {
             let _: EtcdTxnResponse = try await connection.call("KV/Txn", request)
             return true
-        } catch MigrationError.etcd(let text) where text.hasSuffix("operations in txn request") {
+        } catch MigrationError.etcd(_, .tooManyOperations) {
             return false
         }
     }
@@ -95,7 +95,7 @@ struct RemoteEtcd: Sendable {
             do {
                 let _: EtcdLeaseRevokeResponse = try await connection.call(
                     "Lease/LeaseRevoke", EtcdLeaseRevokeRequest.with { $0.id = id })
-            } catch MigrationError.etcd(let text) where text.hasSuffix("lease not found") {
+            } catch MigrationError.etcd(_, .leaseNotFound) {
                 continue
             }
         }

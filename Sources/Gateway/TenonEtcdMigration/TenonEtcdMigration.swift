@@ -23,7 +23,7 @@ package enum MigrationError: Error, Equatable, CustomStringConvertible {
     /// The connection to etcd failed. A repeated step continues.
     case unreachable(String)
     /// etcd answered with this error.
-    case etcd(String)
+    case etcd(String, cause: EtcdCause? = nil)
     /// etcd no longer has the revision of the copy.
     case compacted
     /// An answer of etcd exceeds the limit.
@@ -34,7 +34,7 @@ package enum MigrationError: Error, Equatable, CustomStringConvertible {
         case .refused(let reason): reason
         case .unreachable(let reason):
             "etcd does not answer (\(reason)): check --etcd and its certificates, and repeat"
-        case .etcd(let text): "etcd refuses a call: \(text.debugDescription)"
+        case .etcd(let text, _): "etcd refuses a call: \(text.debugDescription)"
         case .compacted:
             "etcd has compacted the revision of the copy: run `migrate copy --restart`, "
                 + "and let etcd compact less often meanwhile"

@@ -19,32 +19,25 @@ final class Probe: ChannelInboundHandler {
     fileprivate static let ready = ByteBuffer(string: "ready\n")
     private static let timeMax = TimeAmount.seconds(1)
 
-    private let needsAnswer: Bool
     private let result: EventLoopPromise<Fault?>
 
-    private init(needsAnswer: Bool, _ result: EventLoopPromise<Fault?>) {
-        (self.needsAnswer, self.result) = (needsAnswer, result)
-    }
+    private init(_ result: EventLoopPromise<Fault?>) { self.result = result }
 
     /// Returns the fault of the gateway at `target`; nil if it serves.
-    ///
-    /// - Parameter needsAnswer: false for an older gateway, of which any reaction counts.
-    static func fault(of target: Endpoint, needsAnswer: Bool, on loop: any EventLoop) async
-        -> Fault?
-    {
+    static func fault(of target: Endpoint, on loop: any EventLoop) async -> Fault? {
         do {
             return try await ClientBootstrap(group: loop)
                 .connect(to: target.host, port: target.port, within: timeMax, on: loop)
-                .flatMap { ask($0, needsAnswer: needsAnswer) }.get()
+                .flatMap { ask($0) }.get()
         } catch {
             return .unreachable
         }
     }
 
-    private static func ask(_ channel: any Channel, needsAnswer: Bool) -> EventLoopFuture<Fault?> {
+    private static func ask(_ channel: any Channel) -> EventLoopFuture<Fault?> {
         let result = channel.eventLoop.makePromise(of: Fault?.self)
         let timer = channel.eventLoop.scheduleTask(in: timeMax) { result.succeed(.silent) }
-        try? channel.pipeline.syncOperations.addHandler(Probe(needsAnswer: needsAnswer, result))
+        try? channel.pipeline.syncOperations.addHandler(Probe(result))
         channel.writeAndFlush(question, promise: nil)
         return result.futureResult.always { _ in
             timer.cancel()
@@ -53,11 +46,11 @@ final class Probe: ChannelInboundHandler {
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        result.succeed(needsAnswer && unwrapInboundIn(data) != Self.ready ? .unready : nil)
+        result.succeed(unwrapInboundIn(data) != Self.ready ? .unready : nil)
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        result.succeed(needsAnswer ? .unready : nil)
+        result.succeed(.unready)
     }
 }
 

@@ -21,11 +21,8 @@ struct ProcessMetrics {
         if let open = try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd") {
             page.gauge("process_open_fds", "Open file descriptors.", open.count)
         }
-        let text = (try? String(contentsOfFile: "/proc/self/statm", encoding: .utf8)) ?? ""
-        let sizes = text.split(separator: " ").compactMap { Int($0) }
-        guard sizes.count >= 2 else { return }
-        let pageBytes = sysconf(Int32(_SC_PAGESIZE))
-        page.gauge("process_virtual_memory_bytes", "Virtual memory.", sizes[0] * pageBytes)
-        page.gauge("process_resident_memory_bytes", "Resident memory.", sizes[1] * pageBytes)
+        guard let memory = ProcessMemory() else { return }
+        page.gauge("process_virtual_memory_bytes", "Virtual memory.", memory.virtualBytes)
+        page.gauge("process_resident_memory_bytes", "Resident memory.", memory.residentBytes)
     }
 }

@@ -63,9 +63,9 @@ final class Switchboard: GatewayFront {
         }
     }
 
-    func probe(_ url: String, needsAnswer: Bool) async -> Bool {
+    func probe(_ url: String) async -> Bool {
         guard let target = relayTarget(url) else { return true }
-        let fault = await Probe.fault(of: target, needsAnswer: needsAnswer, on: probeLoop)
+        let fault = await Probe.fault(of: target, on: probeLoop)
         let previous = state.withLock { state in
             if fault == nil { state.lastService = .now }
             return exchange(&state.path, with: (url, fault))

@@ -6,6 +6,7 @@ import NIOCore
 import NIOPosix
 import TenonClient
 import TenonCore
+import TenonDispatch
 import TenonEtcd
 import TenonGateway
 import TenonText
@@ -117,9 +118,8 @@ struct Serve: AsyncParsableCommand {
 
     /// Port 0 lets the system choose a port.
     private static func address(_ text: String, _ option: String) throws -> SocketAddress {
-        guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[colon...].dropFirst()),
-            let host = try? Endpoint(text[...colon] + "1").host,
-            let address = try? SocketAddress.makeAddressResolvingHost(host, port: Int(port))
+        guard let parts = HostAndPort(text, ports: 0...65_535),
+            let address = try? SocketAddress.makeAddressResolvingHost(parts.host, port: parts.port)
         else {
             throw ValidationError("Give \(option) a HOST:PORT of this machine, not \"\(text)\".")
         }

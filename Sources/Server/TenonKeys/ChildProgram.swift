@@ -3,6 +3,9 @@ import Glibc
 package import TenonSecurity
 
 /// A program that supplies a secret. It runs without a shell, because the container image has none.
+///
+/// The engine asks for a master key synchronously, also from a task. swift-subprocess needs a free
+/// thread of the tasks' pool, so waiting for it would never end on a host with one processor.
 package struct ChildProgram: Sendable {
     private static let outputBytesMax = 64 << 10
     /// The time between two looks at a silent program, in milliseconds.

@@ -37,7 +37,7 @@ struct MasterKeyFile: MasterKeySource {
     }
 
     /// Returns the ways in which other users, or a thief of the data disk, reach the file.
-    func exposures(dataFolder: String) -> [String] {
+    func exposures(dataDirectory: String) -> [String] {
         func resolved(_ path: String) -> String {
             URL(fileURLWithPath: path).resolvingSymlinksInPath().path
         }
@@ -46,7 +46,7 @@ struct MasterKeyFile: MasterKeySource {
             found.append(
                 "the mode of \(path) opens the master key to all users: run `chmod o=` on it")
         }
-        if resolved(path).hasPrefix(resolved(dataFolder) + "/") {
+        if resolved(path).hasPrefix(resolved(dataDirectory) + "/") {
             found.append("the master key \(path) is in the data folder: move it to another disk")
         }
         return found

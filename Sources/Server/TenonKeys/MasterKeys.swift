@@ -52,8 +52,10 @@ package struct MasterKeys: KeyProvider {
         return alone.old.take() == nil ? nil : alone
     }
 
-    package func exposures(dataFolder: String) -> [String] {
-        [present, old].flatMap { ($0 as? MasterKeyFile)?.exposures(dataFolder: dataFolder) ?? [] }
+    package func exposures(dataDirectory: String) -> [String] {
+        [present, old].flatMap {
+            ($0 as? MasterKeyFile)?.exposures(dataDirectory: dataDirectory) ?? []
+        }
     }
 
     package func unwrap(_ wrapped: WrappedKey) throws(MasterKeyError) -> Secret {

@@ -34,4 +34,5 @@
 // - `Metrics/MetricsPage.swift`: all metrics with their meanings.
 // - `Findings/Finding.swift`: the problems that the status, the console and the alerts share.
 // - `Survival/TopologyCheck.swift`: the losses that each keyspace survives.
+// - `Verification/TabletVerification.swift`: the comparison of a tablet's replicas with a scan.
 // - `Overview/ClusterSurvey.swift`: the state of the whole cluster, as one node sees it.

@@ -1,3 +1,4 @@
+import FoundationEssentials
 package import TenonClient
 package import TenonCore
 import TenonSecurity
@@ -11,42 +12,34 @@ package struct IdempotencyKey: Sendable {
     /// future could raise the session floor of a tablet, which would then refuse other clients.
     private static let leadMax = TimeSpan.seconds(1)
 
-    /// The length of a UUID with hyphens and quotes, in bytes.
-    private static let textBytesMax = 38
-
     /// The 32 hexadecimal digits, in lower case.
     private let digits: String
     private let time: WallTime
 
     /// Reads a UUID, with or without quotes and hyphens. Returns nil for another text.
     package init?(_ text: String) {
-        guard text.utf8.count <= Self.textBytesMax else { return nil }
         let isQuoted = text.hasPrefix("\"") && text.hasSuffix("\"")
-        let groups = (isQuoted ? text.dropFirst().dropLast() : text[...]).lowercased()
-            .split(separator: "-", omittingEmptySubsequences: false)
-        digits = groups.joined()
-        guard [[8, 4, 4, 4, 12], [32]].contains(groups.map(\.utf8.count)),
-            digits.allSatisfy(\.isHexDigit),
-            digits.dropFirst(12).first == "7",
-            let milliseconds = UInt64(digits.prefix(12), radix: 16)
+        guard let uuid = UUID(text: isQuoted ? text.dropFirst().dropLast() : text[...]),
+            uuid.uuid.6 >> 4 == 7
         else { return nil }
+        digits = uuid.digits
+        let milliseconds = UInt64(uuid.bits >> 80)
         time = WallTime(milliseconds: milliseconds)
     }
 
-    /// Runs `attempt` with the session of `write`, which has the write's fingerprint from logic
-    /// version 6 on.
+    /// Runs `attempt` with the session of `write`, which has the write's fingerprint.
     ///
-    /// During an upgrade, the first request of the key may have had the other form of the session.
-    /// The tablet then refuses, and a second attempt in that form gets the first outcome.
+    /// If the first request of the key came before cluster version 6, the tablet has stored its
+    /// session without a fingerprint, and refuses. A second attempt in that form gets the outcome.
     package func run<Answer>(
-        _ write: Operation, of principal: String, at now: WallTime, logic: LogicVersion,
+        _ write: Operation, of principal: String, at now: WallTime,
         _ attempt: (Session) async throws(TenonError) -> Answer
     ) async throws(TenonError) -> Answer {
         let plain = try session(of: principal, at: now)
         var marked = plain
         let digest = Bytes(Command(operation: write).encoded()).sha256.array
         marked.sequence = WriteFingerprint(digest: Self.number(digest[..<8])).firstSequence
-        for session in logic >= .judging ? [marked, plain] : [plain, marked] {
+        for session in [marked, plain] {
             do throws(TenonError) {
                 return try await attempt(session)
             } catch {
@@ -91,9 +84,7 @@ package struct IdempotencyKey: Sendable {
 extension TenonError {
     /// The reason why a tablet has refused the idempotency key; nil for all other errors.
     fileprivate var keyConflict: WriteFingerprint.Conflict? {
-        guard kind == .invalid else { return nil }
-        // The error of a partly applied call has a text before the reason.
-        return WriteFingerprint.Conflict.allCases.first { message.hasSuffix($0.rawValue) }
+        if case .keyConflict(let conflict) = reason { conflict } else { nil }
     }
 }
 

@@ -103,7 +103,7 @@ package struct JSONLock: Sendable {
         // All readers of the key see the holder, so the holder must not reveal the session.
         let seed = context.session.map { Bytes($0.client.description) } ?? .random(count: 16)
         let holder = seed.sha256[0..<16].hexadecimalText
-        let start = TenonClient.now
+        let start = keys.now
         let (lock, takenAt) = try await keys.with(context).acquire(
             key, as: Bytes(holder), lease: lease, until: start + wait, timeout: timeout)
         do throws(TenonError) {

@@ -49,9 +49,9 @@ package struct PipeCall: Sendable {
         let keys = client.keyspace(keyspace)
         do throws(TenonError) {
             guard let key, let write else { return try await perform(on: keys, session: nil) }
-            let (time, logic) = try await client.timeAndLogic(timeout: timeout)
+            let time = try await client.wallTime(timeout: timeout)
             // No principal of HTTP has the empty name.
-            return try await key.run(write, of: "", at: time, logic: logic) {
+            return try await key.run(write, of: "", at: time) {
                 session throws(TenonError) in try await perform(on: keys, session: session)
             }
         } catch {

@@ -1,6 +1,8 @@
 import TenonSecurity
 import TenonCore
+import TenonDataDirectory
 import TenonNode
+import TenonNodeSettings
 package import TenonWire
 
 /// The data folder of a node that joins a cluster, before the node serves.
@@ -8,7 +10,7 @@ package import TenonWire
 /// The folder gets a random ID before the node asks to join. If the answer is lost, the node asks
 /// again with this ID, and the directory keeps the node number of the first request (Rule I1).
 package struct JoiningFolder {
-    private var folder: NodeFolder
+    private var folder: DataDirectory
     private let settings: ServeSettings
 
     /// Opens the data folder that the settings name, or creates the folder. The folder is locked
@@ -19,7 +21,7 @@ package struct JoiningFolder {
         self.settings = settings
         var generator = SystemRandomNumberGenerator()
         do throws(FolderError) {
-            folder = try NodeFolder.open(
+            folder = try DataDirectory.open(
                 fileSystem: PosixFileSystem(), directory: settings.data,
                 configuration: settings.nodeConfiguration, generator: &generator)
         } catch {
@@ -62,9 +64,12 @@ package struct JoiningFolder {
 
     /// Throws unless this program can run in the cluster of `directory` (Rule U1).
     package func requireLogic(of directory: Directory) throws(ServerError) {
-        let (needed, known) = (directory.logic.required, settings.nodeConfiguration.logicVersions)
+        // A founder that has only its `--cluster` list does not know the cluster version yet.
+        guard directory.version > .zero else { return }
+        let needed = directory.logic.required
+        let known = settings.nodeConfiguration.clusterVersions
         guard known.contains(needed) else {
-            throw ServerError("the cluster needs \(needed.remedy(for: known))", isFinal: true)
+            throw ServerError("the cluster has \(needed.remedy(for: known))", isFinal: true)
         }
     }
 

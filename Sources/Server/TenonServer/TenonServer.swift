@@ -49,8 +49,11 @@ package import Logging
 internal import NIOCore
 internal import NIOPosix
 import TenonCore
+internal import TenonDataDirectory
 import TenonLog
 import TenonNode
+internal import TenonNodeLoop
+internal import TenonNodeSettings
 import TenonWire
 
 /// The reason why a server ended or did not start, as a message for the operator.
@@ -102,6 +105,20 @@ package struct TenonServer: Sendable {
         self.logger = logger
     }
 
+    /// Tells the operator the effect of each name in `--migrate-without`.
+    private func reportLostMembers(of node: Node) {
+        let others = node.cluster.directory.nodes.filter { $0.id != node.id }.map(\.name)
+        for name in node.configuration.migratesWithout {
+            guard others.contains(name) else {
+                let known = others.joined(separator: ", ")
+                logger.warning(
+                    "--migrate-without: \(name) is not one of the other members: \(known)")
+                continue
+            }
+            logger.warning("--migrate-without: a migration does not wait for \(name)")
+        }
+    }
+
     /// Serves until `stopRequest` returns, or until the node must end.
     ///
     /// - Throws: ``ServerError`` with the reason, if the node cannot start or must end.
@@ -133,7 +150,7 @@ package struct TenonServer: Sendable {
         loop.execute { ThreadName.loop.adopt() }
         let driver = try await start(on: loop)
         let listener = try await listen(driver, at: settings.listen)
-        for address in settings.otherListens {
+        for address in settings.listens.dropFirst() {
             let other = try await listen(driver, at: address)
             listener.closeFuture.whenComplete { _ in other.close(promise: nil) }
             logger.info("node \(settings.name) also listens on \(address)")
@@ -188,6 +205,7 @@ package struct TenonServer: Sendable {
             }
             let workers = WorkerThreads(count: settings.threads.workerThreads)
             let node = Node(start: start, now: clock.now, workers: workers)
+            reportLostMembers(of: node)
             try RecoveryGate.pass(
                 node, in: settings.data, certificates?.current, at: clock.wallTime)
             let driver = NodeDriver(
@@ -211,7 +229,7 @@ package struct TenonServer: Sendable {
 
     /// Creates and locks the data folder of a member.
     private func openFolder(_ fileSystem: any FileSystem, _ configuration: NodeConfiguration) throws
-        -> NodeFolder
+        -> DataDirectory
     {
         let mark = FoundingMark(settings)
         if !settings.hasFoundingWait { try mark?.requireFirstStartIfEmpty() }
@@ -224,7 +242,7 @@ package struct TenonServer: Sendable {
                 isFinal: true)
         }
         var generator = SystemRandomNumberGenerator()
-        var folder = try NodeFolder.open(
+        var folder = try DataDirectory.open(
             fileSystem: fileSystem, directory: settings.data, configuration: configuration,
             generator: &generator)
         do {
@@ -258,7 +276,7 @@ package struct TenonServer: Sendable {
         /// Takes the real file system and clocks. With `--enable-fault-injection`, wraps them so
         /// that they can fail on request.
         init(_ settings: ServeSettings, descriptors: Int) {
-            let logFolder = NodeFolder.logDirectory(in: settings.data)
+            let logFolder = DataDirectory.logDirectory(in: settings.data)
             ballast = Ballast(in: settings.data, logFolder: logFolder)
             let files = PosixFileSystem(ballast: ballast, tableDescriptors: descriptors / 8)
             guard settings.takesFaults else {

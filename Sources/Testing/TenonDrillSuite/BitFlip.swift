@@ -1,4 +1,6 @@
-import Foundation
+import FoundationEssentials
+import Glibc
+import SystemPackage
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -9,7 +11,7 @@ struct BitFlip: Sendable {
     let path: String
     let offset: Int
     /// The 4 KiB block that contains the bit, as read after the flip.
-    private let surroundings: Data
+    private let surroundings: [UInt8]
 
     private static let surroundingBytes = 4_096
 
@@ -36,22 +38,19 @@ struct BitFlip: Sendable {
     }
 
     private static func turn(_ path: String, _ offset: Int) throws {
-        let file = try FileHandle(forUpdating: URL(filePath: path))
+        let file = try unsafe FileDescriptor.open(path, .readWrite, options: .closeOnExec)
         defer { try? file.close() }
-        try file.seek(toOffset: UInt64(offset))
-        guard let byte = try file.read(upToCount: 1)?.first else {
+        guard let byte = try file.read(upTo: 1, at: offset).first else {
             throw ClusterError.badFile(path: path, reason: "it has no byte \(offset)")
         }
-        try file.seek(toOffset: UInt64(offset))
-        try file.write(contentsOf: Data([byte ^ 1]))
-        try file.synchronize()
+        try file.writeAll(toAbsoluteOffset: Int64(offset), [byte ^ 1])
+        guard fsync(file.rawValue) == 0 else { throw Errno(rawValue: errno) }
     }
 
-    private static func read(_ path: String, around offset: Int) throws -> Data {
-        let file = try FileHandle(forReadingFrom: URL(filePath: path))
+    private static func read(_ path: String, around offset: Int) throws -> [UInt8] {
+        let file = try unsafe FileDescriptor.open(path, .readOnly, options: .closeOnExec)
         defer { try? file.close() }
-        try file.seek(toOffset: UInt64(offset / surroundingBytes * surroundingBytes))
-        return try file.read(upToCount: surroundingBytes) ?? Data()
+        return try file.read(upTo: surroundingBytes, at: offset - offset % surroundingBytes)
     }
 }
 
@@ -109,7 +108,7 @@ struct NodeFiles {
         var entry = ByteWriter()
         entry.uint64(number)
         entry.uint64(UInt64(bytes))
-        return try Data(contentsOf: manifest).range(of: Data(entry.take())) != nil
+        return try Data(contentsOf: manifest).firstRange(of: entry.take()) != nil
     }
 
     private static let bodyBytesMin = 200

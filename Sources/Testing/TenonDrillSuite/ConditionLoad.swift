@@ -4,8 +4,8 @@ import TenonCore
 /// Transfers whose conditions and bounds fail in turn, within one tablet and over two.
 ///
 /// The load is the only writer of its keys, so it knows the right outcome of each transaction. It
-/// also adds to a number that expires, whose rule depends on the logic version (Rule S12).
-struct ConditionLoad {
+/// also adds to a number that expires, whose rule depends on the cluster version (Rule S12).
+struct ConditionLoad: Sendable {
     /// The part of a transfer that must fail.
     private enum Flaw: CaseIterable {
         case nothing, stepCondition, bound
@@ -19,10 +19,8 @@ struct ConditionLoad {
     /// A key in the payer's tablet, and a key in another tablet.
     private let payees: [Bytes]
     private let counter: Bytes
-    /// The number of transfers that have committed. Each moves 1.
-    private var paid = 0
-    private(set) var failedCount = 0
-    private(set) var problem: String?
+    /// The number of transfers that have failed as they must, and the first problem.
+    let journal = DrillJournal(0)
 
     /// Creates the load, with keys behind the first and the last of the tablets' `starts`.
     init(_ keyspace: Keyspace, starts: [Bytes]) {
@@ -35,42 +33,42 @@ struct ConditionLoad {
         counter = key("counter", starts.first)
     }
 
-    /// Runs until the task is cancelled, or until the first ``problem``.
-    mutating func run() async {
-        do {
-            try await keyspace.put(payer, "0", timeout: Self.timeout)
-            try await keyspace.put(counter, "0", expiresIn: .seconds(86_400), timeout: Self.timeout)
-            while problem == nil {
-                for payee in payees {
-                    for flaw in Flaw.allCases where problem == nil {
-                        try await transfer(to: payee, with: flaw)
-                        try await Task.sleep(for: Self.pause)
-                    }
-                }
+    /// Runs `body` under the transfers, which end at their first problem.
+    func run<Value>(around body: () async throws -> Value) async throws -> Value {
+        try await keyspace.put(payer, "0", timeout: Self.timeout)
+        try await keyspace.put(counter, "0", expiresIn: .seconds(86_400), timeout: Self.timeout)
+        return try await DrillLoad.closed(clients: 1, pace: .pausing(Self.pause)) { turn in
+            guard journal.tally.problems.isEmpty else { return }
+            do {
+                try await transfer(number: turn.number)
+            } catch {
+                journal.check(false, "a transfer with conditions has failed: \(error)")
             }
-        } catch {
-            if !Task.isCancelled { problem = "a transfer with conditions has failed: \(error)" }
-        }
+        }.run(around: body)
     }
 
-    private mutating func transfer(to payee: Bytes, with flaw: Flaw) async throws {
-        let balance = flaw == .stepCondition ? "another balance" : "\(-paid)"
+    private func transfer(number: Int) async throws {
+        // Each series has one transfer for each flaw. Only its first transfer commits, and moves 1.
+        let (series, index) = number.quotientAndRemainder(dividingBy: Flaw.allCases.count)
+        let flaw = Flaw.allCases[index]
+        let payee = payees[series % payees.count]
+        let paid = series + 1
+        let paidBefore = flaw == .nothing ? series : paid
+        let balance = flaw == .stepCondition ? "another balance" : "\(-paidBefore)"
         let result = try await keyspace.transaction(
             then: [
                 .add(1, to: counter),
-                .put(payer, "\(-paid - 1)", if: .value(balance)),
+                .put(payer, "\(-paidBefore - 1)", if: .value(balance)),
                 .adjust(payee, by: 1, within: 0...(flaw == .bound ? 0 : .max)),
             ], timeout: Self.timeout)
-        if flaw == .nothing { paid += 1 } else { failedCount += 1 }
+        if flaw != .nothing { journal.record { $0 += 1 } }
         let values = try await keyspace.getMany([payer, counter] + payees, timeout: Self.timeout)
         let numbers = values.map { $0?.text.flatMap { Int($0) } ?? 0 }
-        if result.succeeded != (flaw == .nothing)
-            || [-numbers[0], numbers[1], numbers[2] + numbers[3]] != [paid, paid, paid]
-        {
-            problem = "a transfer with the flaw \(flaw) has left \(numbers) after \(paid) payments"
-        }
-        if try await keyspace.getWithLifetime(counter, timeout: Self.timeout)?.expiresIn == nil {
-            problem = "an addition has removed a TTL"
-        }
+        journal.check(
+            result.succeeded == (flaw == .nothing)
+                && [-numbers[0], numbers[1], numbers[2] + numbers[3]] == [paid, paid, paid],
+            "a transfer with the flaw \(flaw) has left \(numbers) after \(paid) payments")
+        let left = try await keyspace.getWithLifetime(counter, timeout: Self.timeout)?.expiresIn
+        journal.check(left != nil, "an addition has removed a TTL")
     }
 }

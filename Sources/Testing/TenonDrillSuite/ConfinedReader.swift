@@ -17,7 +17,7 @@ struct ConfinedReader: Sendable {
     /// The timeout of a write, which is enough for a change of leader. After the timeout, the
     /// outcome of the write is unknown.
     private static let writeTimeout = Duration.seconds(3)
-    private static let pause = Duration.milliseconds(5)
+    private static let pace = DrillLoad.Pace.pausing(.milliseconds(5))
 
     /// Reads and writes until `isStopped` is set.
     func run(until isStopped: StopFlag) async throws {
@@ -26,36 +26,26 @@ struct ConfinedReader: Sendable {
         defer { for proxy in inside { proxy.stop() } }
         let outside = try ClientProxy.starting(to: session.cluster, hiding: [node.address])
         defer { for proxy in outside { proxy.stop() } }
-        try await session.cluster.withClient(endpoints: outside.map(\.address)) { writer in
-            try await session.cluster.withClient(endpoints: inside.map(\.address)) { reader in
-                async let writing: Void = repeatCalls(
-                    of: writer, Self.writeTimeout, until: isStopped
-                ) {
-                    await $0.put(key, Bytes("\($1)"), due: DrillClock.now)
+        try await session.cluster.withClient(endpoints: outside.map(\.address)) { client in
+            let writer = recorded(client, timeout: Self.writeTimeout)
+            try await session.cluster.withClient(endpoints: inside.map(\.address)) { client in
+                let reader = recorded(client, timeout: Self.timeout)
+                let writes = DrillLoad.closed(clients: 1, pace: Self.pace) {
+                    await writer.put(key, Bytes("\($0.number)"))
                 }
-                await repeatCalls(of: reader, Self.timeout, until: isStopped) { client, _ in
-                    await client.get(key, due: DrillClock.now)
+                let reads = DrillLoad.closed(clients: 1, pace: Self.pace) { _ in
+                    await reader.get(key)
                 }
-                await writing
+                try await (writes + reads).run(until: isStopped)
             }
         }
     }
 
-    /// Repeats `call`, which also gets the number of the call.
-    private func repeatCalls(
-        of client: TenonClient, _ timeout: Duration, until isStopped: StopFlag,
-        _ call: (RecordedClient, Int) async -> Void
-    ) async {
-        // Both clients have the worker number after that of the counters.
-        let recorded = RecordedClient(
+    /// Both clients have the worker number after that of the counters.
+    private func recorded(_ client: TenonClient, timeout: Duration) -> RecordedClient {
+        RecordedClient(
             keyspace: client.keyspace("default"), worker: session.load.configuration.workers + 1,
-            timeout: timeout, recorder: session.load.recorder)
-        for number in 1... {
-            guard !isStopped.isSet else { return }
-            await call(recorded, number)
-            // The pause between two operations of a client.
-            _ = try? await Task.sleep(for: ConfinedReader.pause)
-        }
+            timeout: timeout, journal: session.load.journal)
     }
 }
 

@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 import TenonClient
 import TenonCore
 import TenonLocalCluster

@@ -1,3 +1,5 @@
+import Subprocess
+import SystemPackage
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -10,28 +12,26 @@ extension DrillFault {
 
     /// Upgrades under transactions with failing conditions, which all programs must apply alike.
     func upgrade() async throws -> FaultObservation {
-        let running = Task {
-            var load = ConditionLoad(
-                client.keyspace(session.homes.keyspace), starts: session.homes.starts)
-            await load.run()
-            return load
-        }
-        defer { running.cancel() }
-        var seen = try await replacePrograms()
-        running.cancel()
-        let load = await running.value
-        seen.problems += load.problem.map { [$0] } ?? []
-        if load.failedCount == 0 { seen.problems.append("no condition has failed") }
-        seen.found = "\(seen.found ?? ""); \(load.failedCount) transfers failed as a whole"
+        let load = ConditionLoad(
+            client.keyspace(session.homes.keyspace), starts: session.homes.starts)
+        var seen = try await load.run { try await replacePrograms() }
+        let failedCount = load.journal.history
+        seen.problems += load.journal.tally.problems
+        if failedCount == 0 { seen.problems.append("no condition has failed") }
+        seen.found = "\(seen.found ?? ""); \(failedCount) transfers failed as a whole"
         return seen
     }
 
     private func replacePrograms() async throws -> FaultObservation {
         var seen = FaultObservation()
-        let (old, new) = (try cluster.executable(), try ProcessLauncher.ownExecutable())
+        let old = try cluster.executable()
+        let new = try ProcessLauncher.ownExecutable()
         let before = try await UpgradeState(of: client)
-        let (version, release) = (before.directory.logic.inForce, before.members[0].status?.release)
+        let version = before.directory.logic.inForce
+        let release = before.members[0].status?.release
         let nodes = try before.members.map { try cluster.node($0.node.name) }
+
+        // Up: the last node keeps the old program for a while, and the first node crashes once.
         for node in nodes.dropLast() { try await restart(node, with: new) }
         if version < .newest { seen.problems += try await complaints(aboutEarly: version.next) }
         try await Task.sleep(for: plan.duration / 2)
@@ -42,9 +42,13 @@ extension DrillFault {
             seen.problems += try await complaints(ofVerifyBy: program, "with mixed programs")
         }
         for node in nodes.suffix(1) { try await restart(node, with: new) }
-        for program in [old, new] {
-            for node in nodes { try await restart(node, with: program) }
-        }
+
+        // Back: the old program must serve all that the new program has written.
+        for node in nodes { try await restart(node, with: old) }
+        seen.problems += try await complaints(ofVerifyBy: old, "after the way back")
+
+        // Up again, and finish.
+        for node in nodes { try await restart(node, with: new) }
         if version < .newest {
             try await client.direct(.raiseLogic(to: version.next))
             try await Polling.require(
@@ -57,7 +61,7 @@ extension DrillFault {
         seen.endedAt = DrillClock.now
         seen.found =
             "\(release ?? "?") to \(Release.version), back, and forth again; "
-            + "logic version \(version) to \(try await client.describe().logic.inForce)"
+            + "cluster version \(version) to \(try await client.describe().logic.inForce)"
         return seen
     }
 
@@ -85,18 +89,18 @@ extension DrillFault {
         try installed.launch(node)
     }
 
-    /// Orders a logic version while a node has the old program. The directory must refuse.
-    private func complaints(aboutEarly version: LogicVersion) async throws -> [String] {
+    /// Orders a cluster version while a node has the old program. The directory must refuse.
+    private func complaints(aboutEarly version: ClusterVersion) async throws -> [String] {
         do throws(TenonError) {
             try await client.direct(.raiseLogic(to: version))
-            return ["the logic version rose beside an old program"]
+            return ["the cluster version rose beside an old program"]
         } catch {
             guard error.kind == .invalid else { throw error }
             return error.message.contains("is unknown to") ? [] : [error.message]
         }
     }
 
-    /// Starts the old program after the logic version has risen. The program must refuse its folder.
+    /// Starts the old program after the finish. The program must refuse its data directory.
     private func complaints(
         aboutDowngradeOf node: LocalCluster.Node, to old: String, from new: String
     ) async throws -> [String] {
@@ -115,10 +119,9 @@ extension DrillFault {
     /// Compares the digests of all replicas with `tenon verify` of a program. This also tests the
     /// program's client.
     private func complaints(ofVerifyBy program: String, _ when: String) async throws -> [String] {
-        let arguments = ["verify"] + cluster.clientArguments
-        let output = try await BackgroundThread.value {
-            try ProcessLauncher.output(of: program, arguments: arguments, hidesErrors: false)
-        }
-        return output != nil ? [] : ["`\(program) verify` has failed \(when)"]
+        let verify = try await Subprocess.run(
+            .path(FilePath(program)), arguments: Arguments(["verify"] + cluster.clientArguments),
+            output: .discarded, error: .currentStandardError)
+        return verify.terminationStatus.isSuccess ? [] : ["`\(program) verify` has failed \(when)"]
     }
 }

@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 import TenonLocalCluster
 
 /// The place of a drill's temporary cluster, whose nodes need a disk.

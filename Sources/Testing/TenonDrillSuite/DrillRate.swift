@@ -28,9 +28,9 @@ struct DrillRate: Sendable {
 
     /// Returns the rates for a round. A round that compares latencies runs at an eighth of the
     /// maximum. Batches shrink with the rate, so even a quarter keeps two cores nearly busy.
-    func pace(in round: PlannedRound) -> DrillLoad.Pace {
+    func pace(in round: PlannedRound) -> StandardLoad.Pace {
         let normal = RoundJudgement.comparesPuts(round) ? maximumPerSecond / 8 : perSecond
-        return DrillLoad.Pace(
+        return StandardLoad.Pace(
             perSecond: normal,
             perSecondAtFault: DrillRate.rises(in: round) ? perSecondAtFault : normal)
     }
@@ -43,7 +43,7 @@ struct DrillRate: Sendable {
 
     /// Measures the maximum, and then finds the rates for `drill`.
     static func measure(_ session: DrillSession, for drill: DrillPlan) async throws -> DrillRate {
-        let maximum = max(100, await maximum(session))
+        let maximum = max(100, try await maximum(session.load))
         // These faults need a full log or large tables within seconds.
         let needsData = drill.injections.contains { [.fill, .flipLog, .flipTable].contains($0) }
         var rate = DrillRate(
@@ -61,41 +61,27 @@ struct DrillRate: Sendable {
     }
 
     /// Returns the throughput of a closed loop, in operations per second.
-    private static func maximum(_ session: DrillSession) async -> Int {
+    private static func maximum(_ load: StandardLoad) async throws -> Int {
         let start = DrillClock.now
-        let end = start + TimeSpan(measuredFor)
-        await withDiscardingTaskGroup { group in
-            for caller in 0..<callers {
-                group.addTask { await call(session.load, caller: caller, until: end) }
-            }
-        }
-        let answered = session.load.recorder.take().latencies.count
+        // The keys of round 0 belong to no fault.
+        try await DrillLoad.closed(clients: callers) {
+            await load.call(&$0, round: 0, usesCounters: false)
+        }.run { try await Task.sleep(for: measuredFor) }
+        let answered = load.journal.take().latencies.count
         return answered * 1_000 / max(1, DrillClock.now.since(start).wholeMilliseconds)
     }
 
-    private static func call(_ load: DrillLoad, caller: Int, until end: Instant) async {
-        var mix = OperationMix(
-            keyCount: load.configuration.keysPerRound, counterCount: 1, seed: UInt64(caller))
-        let client = load.clients[caller % load.clients.count]
-        // The keys of round 0 belong to no fault.
-        while case let due = DrillClock.now, due < end {
-            switch mix.next() {
-            case .put(let number), .increment(let number):
-                await client.put(load.keys.key(number, round: 0), load.uniqueValue(), due: due)
-            case .get(let number): await client.get(load.keys.key(number, round: 0), due: due)
-            }
-        }
-    }
-
     /// Returns the average number of writes in flight while the open loop runs at this rate.
-    private static func writesInFlight(_ load: DrillLoad, perSecond: Int) async throws -> Double {
-        let pace = DrillLoad.Pace(perSecond: perSecond, perSecondAtFault: perSecond)
-        var (sum, looks) = (0, 0)
+    private static func writesInFlight(_ load: StandardLoad, perSecond: Int) async throws -> Double
+    {
+        let pace = StandardLoad.Pace(perSecond: perSecond, perSecondAtFault: perSecond)
+        var sum = 0
+        var looks = 0
         try await load.run(round: 0, pace: pace) {
             let end = DrillClock.now + TimeSpan(triedFor)
             while DrillClock.now < end {
                 try await Task.sleep(for: .microseconds(700))
-                sum += load.recorder.writesInFlight
+                sum += load.journal.writesInFlight
                 looks += 1
             }
         }

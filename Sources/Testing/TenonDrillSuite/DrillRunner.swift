@@ -1,10 +1,11 @@
-import Foundation
+import TenonCore
+import TenonText
 import TenonClient
 import TenonFolders
 import TenonLocalCluster
 
 /// Runs any built-in drill: provides its cluster, runs its rounds or its own load, and names the
-/// run in its result.
+/// run in its report.
 package struct DrillRunner: Sendable {
     /// The drill, with the nodes, tablets and settings of a temporary cluster.
     package var plan: DrillPlan
@@ -36,7 +37,9 @@ package struct DrillRunner: Sendable {
     package var warn: @Sendable (String) -> Void = { _ in }
 
     package init(_ plan: DrillPlan, rounds: [PlannedRound], in folder: String) {
-        (self.plan, self.rounds, self.folder) = (plan, rounds, folder)
+        self.plan = plan
+        self.rounds = rounds
+        self.folder = folder
     }
 
     /// The duration of the first fault.
@@ -49,21 +52,54 @@ package struct DrillRunner: Sendable {
     ///
     /// - Throws: ``BrokenRound`` if a round ends early, for example because the cluster does not
     ///   recover.
-    package func run() async throws -> DrillResult {
-        var result: DrillResult
+    package func run() async throws -> DrillReport {
+        let start = WallTime.now
+        var report: DrillReport
         if var drill = plan.ownLoad?.init(runner: self) {
-            result = try await drill.run()
-            removeFolder(after: result.verdict)
+            // A wrong path must be an error before the drill starts.
+            let history = try historyPath.map { try HistoryLog(path: $0) }
+            report = try await drill.run()
+            try history?.append(report.operations)
+            report.historySha256 = history?.digest()
+            report.notes.append(
+                "note: the cluster was temporary, and all its nodes were processes of one machine")
+            removeFolder(after: report.verdict)
         } else {
-            let start = Date()
-            var report = try await runRounds(after: [])
+            var figures = try await runRounds(after: [])
             // A disturbed upgrade is repeated on a new cluster.
-            while report.needsRepetition { report = try await runRounds(after: report.attempts) }
-            result = report.result
-            result.summary.startedAt = start
+            while figures.needsRepetition { figures = try await runRounds(after: figures.attempts) }
+            report = figures.report
         }
-        result.name(by: self)
-        return result
+        report.startedAt = start
+        name(&report, commit: await BuildCommit.current())
+        return report
+    }
+
+    /// The fields that name a run in its JSON.
+    private struct Origin: Encodable {
+        let drill: String
+        /// The injections of the rounds, joined by `+`.
+        let injection: String
+        /// The rule that the nodes broke on purpose; nil unless the run is a negative control.
+        let negativeControl: String?
+        let commit: String
+        let seed: UInt64
+    }
+
+    /// Adds the name, commit, seed and the planted fault of the run to its report.
+    func name(_ report: inout DrillReport, commit: String) {
+        let control = isNegativeControl ? plan.control : nil
+        let injection = injections.map(\.rawValue).joined(separator: "+")
+        report.figures.append(
+            Origin(
+                drill: plan.name, injection: injection, negativeControl: control, commit: commit,
+                seed: seed))
+        // Options can select a part of the plan, so its description would be a false title.
+        report.subject = "\(control == nil ? "Local drill" : "Negative control of") \(plan.name)"
+        report.drill = plan.name
+        let facts = [("Full plan", plan.summary), ("Seed", "\(seed)"), ("Planted fault", control)]
+        report.facts =
+            facts.compactMap { name, text in text.map { .init(name, $0) } } + report.facts
     }
 
     /// After an unexpected failure, the data and logs of the nodes stay, as after an error.
@@ -100,13 +136,13 @@ package struct DrillRunner: Sendable {
         }
     }
 
-    private func runRounds(after earlier: [DrillReport.Round]) async throws -> DrillReport {
+    private func runRounds(after earlier: [RoundsFigures.Round]) async throws -> RoundsFigures {
         guard let runningCluster else {
-            let report = try await withNewCluster {
-                try await RoundRunner.report(of: self, on: $0, after: earlier)
+            let figures = try await withNewCluster {
+                try await RoundRunner.figures(of: self, on: $0, after: earlier)
             }
-            removeFolder(after: report.verdict)
-            return report
+            removeFolder(after: figures.report.verdict)
+            return figures
         }
         let cluster = try await LocalCluster.open(directory: runningCluster).findingMissingNumbers()
         guard plan.topology == nil || cluster.layout.cities.count >= 1 else {
@@ -128,14 +164,14 @@ package struct DrillRunner: Sendable {
         return try await withInterruptCleanUp {
             cluster.resumeAll()
         } body: {
-            try await RoundRunner.report(of: self, on: cluster, after: earlier)
+            try await RoundRunner.figures(of: self, on: cluster, after: earlier)
         }
     }
 }
 
-/// A built-in drill without rounds, which has a load and temporary clusters of its own.
+/// A built-in drill without rounds, which has calls and temporary clusters of its own.
 protocol OwnLoadDrill: SendableMetatype {
     init(runner: DrillRunner)
     /// Runs the load and the fault, and judges them.
-    mutating func run() async throws -> DrillResult
+    mutating func run() async throws -> DrillReport
 }

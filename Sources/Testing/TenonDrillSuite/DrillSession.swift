@@ -7,7 +7,7 @@ struct DrillSession: Sendable {
     /// The current cluster. Some drills add or remove nodes.
     var cluster: LocalCluster { members.withLock { $0 } }
     let members: Locked<LocalCluster>
-    let load: DrillLoad
+    let load: StandardLoad
     let probe: ClusterProbe
     let proxies: [ClientProxy]
     /// The loaded keyspace with its tablets and homes.
@@ -41,11 +41,13 @@ struct DrillSession: Sendable {
         _ cluster: LocalCluster, for runner: DrillRunner,
         _ body: (DrillSession) async throws -> Result
     ) async throws -> Result {
-        let (plan, seed, scenarios) = (runner.plan, runner.seed, runner.workloads)
+        let plan = runner.plan
+        let seed = runner.seed
+        let scenarios = runner.workloads
         let proxies = try ClientProxy.starting(
             to: cluster, dropsOneIn: dropsOneAnswerIn, seed: seed)
         defer { for proxy in proxies { proxy.stop() } }
-        var configuration = DrillLoad.Configuration(seed: seed)
+        var configuration = StandardLoad.Configuration(seed: seed)
         configuration.valueBytes = plan.valueBytes
         let clients = try makeClients(configuration.workers, of: cluster)
         let lossy = try makeClients(1, of: cluster, through: proxies.map(\.address))
@@ -59,7 +61,7 @@ struct DrillSession: Sendable {
                 ? try await .ofDefault(clients[0])
                 : try await .make(for: run, of: plan, in: cluster.layout, clients[0])
             configuration.keyspace = homes.keyspace
-            let load = DrillLoad(
+            let load = StandardLoad(
                 configuration: configuration, keys: DrillKeys(run: run, starts: homes.starts),
                 clients: clients, lossyClient: lossy[0])
             let business = own.first.map { client in

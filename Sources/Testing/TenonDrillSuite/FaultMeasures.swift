@@ -1,17 +1,17 @@
-import Foundation
+import FoundationEssentials
 import TenonChecker
 import TenonCore
 
 /// Measures of the operations before and during a fault.
 struct FaultMeasures: Hashable, Sendable {
-    /// See ``DrillReport/Round/writeAvailability``.
+    /// See ``RoundsFigures/Round/writeAvailability``.
     var writeAvailability: Double?
-    /// See ``DrillReport/Round/putP99MillisBefore``.
+    /// See ``RoundsFigures/Round/putP99MillisBefore``.
     var putP99Before: TimeSpan
     var putP99During: TimeSpan
-    /// See ``DrillReport/Round/putP50MillisDuring``.
+    /// See ``RoundsFigures/Round/putP50MillisDuring``.
     var putP50During: TimeSpan
-    /// See ``DrillReport/Round/versionErrorSeconds``.
+    /// See ``RoundsFigures/Round/versionErrorSeconds``.
     var versionErrorSeconds = 0.0
 
     /// The time after the start of a fault that does not count for the availability.

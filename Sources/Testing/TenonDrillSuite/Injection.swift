@@ -131,7 +131,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     // Releases
 
     /// The nodes get a new program, the old program, and the new program again, one after another.
-    /// Then the logic version rises.
+    /// Then the cluster version rises.
     case upgrade
 
     // Permanent losses

@@ -1,6 +1,6 @@
 import TenonWire
 import TenonAuthority
-import Foundation
+import FoundationEssentials
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -172,7 +172,8 @@ extension DrillFault {
     private func refusal(in log: NodeLog, for reasons: [String], else problem: String) async throws
         -> FaultObservation
     {
-        let (begin, limit) = (DrillClock.now, Duration.seconds(DrillFault.refusalSecondsMax))
+        let begin = DrillClock.now
+        let limit = Duration.seconds(DrillFault.refusalSecondsMax)
         let reason = try await Polling.value(within: limit, every: .milliseconds(20)) {
             reasons.first(where: log.hasSaid)
         }

@@ -1,4 +1,4 @@
-import Foundation
+import Glibc
 import TenonLocalCluster
 
 /// A named pipe for the standard error of a node, as a collector of logs would provide it.
@@ -18,7 +18,9 @@ final class LogPipe {
             throw .system(
                 call: "mkfifo", path: path, message: unsafe String(cString: strerror(errno)))
         }
-        (self.path, self.file, self.descriptor) = (path, file, descriptor)
+        self.path = path
+        self.file = file
+        self.descriptor = descriptor
     }
 
     deinit {

@@ -10,7 +10,7 @@ package enum NegativeControl {
     /// The beginning of the log line in which a node names its planted fault.
     package static let announcement = "planted, so that this node breaks a rule on purpose:"
 
-    /// Whether this program can break rules. This needs the package trait `PlantedFaults`.
+    /// Whether this program can break rules. A release build needs the trait `PlantedFaults`.
     package static var isPossible: Bool {
         #if PLANTED_FAULTS
             true

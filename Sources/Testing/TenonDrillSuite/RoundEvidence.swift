@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 import TenonCore
 import TenonText
 
@@ -35,8 +35,8 @@ struct RoundEvidence {
     ///
     /// - Parameter isSpoiled: see ``DrillVerdict/spoilingPause``.
     func judging(
-        _ round: DrillReport.Round, pauses: MachinePauses, isSpoiled: Bool
-    ) -> DrillReport.Round {
+        _ round: RoundsFigures.Round, pauses: MachinePauses, isSpoiled: Bool
+    ) -> RoundsFigures.Round {
         var measured = timing(round, without: .none)
         let unpaused = pauses.all.isEmpty ? measured : timing(round, without: pauses)
         measured.verdict = DrillVerdict(
@@ -45,8 +45,9 @@ struct RoundEvidence {
             measured.verdict = .inconclusive
         }
         measured.pauses = pauses.all.map { pause in
-            let (begin, origin) = (pause.period.lowerBound, fault.lowerBound)
-            return DrillReport.Pause(
+            let begin = pause.period.lowerBound
+            let origin = fault.lowerBound
+            return RoundsFigures.Pause(
                 part: pause.part,
                 fromSeconds: begin.since(origin).seconds - origin.since(begin).seconds,
                 seconds: pause.length.seconds)
@@ -55,7 +56,8 @@ struct RoundEvidence {
     }
 
     /// Whether the puts keep their bound only because pauses have slowed the puts before the fault.
-    private func needsRaisedBound(_ unpaused: DrillReport.Round, _ pauses: MachinePauses) -> Bool {
+    private func needsRaisedBound(_ unpaused: RoundsFigures.Round, _ pauses: MachinePauses) -> Bool
+    {
         guard RoundJudgement.comparesPuts(plan) else { return false }
         let before = FaultMeasures.puts(
             recording.operations, sentIn: start..<fault.lowerBound, without: pauses)
@@ -65,8 +67,8 @@ struct RoundEvidence {
     }
 
     /// Returns `round` with its times and its problems, after subtracting `pauses`.
-    private func timing(_ round: DrillReport.Round, without pauses: MachinePauses)
-        -> DrillReport.Round
+    private func timing(_ round: RoundsFigures.Round, without pauses: MachinePauses)
+        -> RoundsFigures.Round
     {
         var round = round
         let operations = pauses.unpaused(recording.operations)
@@ -96,8 +98,9 @@ struct RoundEvidence {
     }
 
     /// If the round compares latencies, the period of the fault lasts at least ``comparedTime``.
-    private func measureLatencies(of round: inout DrillReport.Round, without pauses: MachinePauses)
-    {
+    private func measureLatencies(
+        of round: inout RoundsFigures.Round, without pauses: MachinePauses
+    ) {
         let least = fault.lowerBound + TimeSpan(RoundEvidence.comparedTime)
         let measures = FaultMeasures(
             recording.operations, from: start, fault: fault.lowerBound,

@@ -32,12 +32,12 @@ enum RoundJudgement {
     static let recoverySecondsMax = 300.0
 
     /// Returns the violations of these bounds in a round.
-    static func complaints(about round: DrillReport.Round) -> [String] {
+    static func complaints(about round: RoundsFigures.Round) -> [String] {
         recovery(round) + particulars(of: round) + wayHome(round)
     }
 
     /// Checks the write RTO. A fault that forbids all writes has no such bound.
-    private static func recovery(_ round: DrillReport.Round) -> [String] {
+    private static func recovery(_ round: RoundsFigures.Round) -> [String] {
         if round.injection.forbidsWrites(on: round.target) { return [] }
         let bound =
             round.injection == .loseMajority
@@ -50,12 +50,12 @@ enum RoundJudgement {
     /// passes.
     static let homeGapSecondsMax = 0.5
 
-    private static func wayHome(_ round: DrillReport.Round) -> [String] {
+    private static func wayHome(_ round: RoundsFigures.Round) -> [String] {
         guard let seconds = round.homeGapSeconds, seconds > homeGapSecondsMax else { return [] }
         return ["a gap of \(seconds) s on the way back; the bound is \(homeGapSecondsMax) s"]
     }
 
-    private static func particulars(of round: DrillReport.Round) -> [String] {
+    private static func particulars(of round: RoundsFigures.Round) -> [String] {
         switch (round.injection, round.target) {
         case (.hang, .leader), (.stall2s, .leader):
             return round.otherLeaderSeconds == nil ? ["the leader stayed with a dead disk"] : []
@@ -82,7 +82,7 @@ enum RoundJudgement {
     }
 
     /// Returns the violations of bounds for the median of several rounds.
-    static func complaints(aboutAll rounds: [DrillReport.Round]) -> [String] {
+    static func complaints(aboutAll rounds: [RoundsFigures.Round]) -> [String] {
         let hung = rounds.filter { $0.injection == .hang && $0.target == .leader }
         // A time from an inconclusive round must not raise the median above the bound.
         let spans = hung.compactMap { round in
@@ -91,7 +91,7 @@ enum RoundJudgement {
             }
         }
         guard !spans.isEmpty else { return [] }
-        let median = DrillReport.Spread(spans).median
+        let median = RoundsFigures.Spread(spans).median
         guard median > otherLeaderSecondsMax else { return [] }
         return [
             "another led \(median) s after a disk hung (median); the bound is "
@@ -100,7 +100,7 @@ enum RoundJudgement {
     }
 
     /// Whether the round exceeds ``otherLeaderSecondsMax``, which only the median must keep.
-    static func isHandoverLate(_ round: DrillReport.Round) -> Bool {
+    static func isHandoverLate(_ round: RoundsFigures.Round) -> Bool {
         round.injection == .hang && round.target == .leader
             && round.otherLeaderSeconds ?? 0 > otherLeaderSecondsMax
     }
@@ -130,7 +130,7 @@ enum RoundJudgement {
     }
 
     /// Returns a violation if the fault has raised the p99 of puts too far.
-    static func slowPuts(_ round: DrillReport.Round) -> [String] {
+    static func slowPuts(_ round: RoundsFigures.Round) -> [String] {
         let bound = max(putP99MillisFloor, round.putP99MillisBefore * putP99FactorMax)
         guard round.putP99MillisDuring > bound else { return [] }
         return [
@@ -142,17 +142,17 @@ enum RoundJudgement {
     /// so puts that wait for the slow link exceed the bound.
     static let putP50MillisMax = 100.0
 
-    private static func followsSlowLink(_ round: DrillReport.Round) -> [String] {
+    private static func followsSlowLink(_ round: RoundsFigures.Round) -> [String] {
         guard round.putP50MillisDuring > putP50MillisMax else { return [] }
         return ["puts took \(round.putP50MillisDuring) ms (median): they wait for the slow link"]
     }
 
-    private static func changes(_ round: DrillReport.Round, atMost bound: Int) -> [String] {
+    private static func changes(_ round: RoundsFigures.Round, atMost bound: Int) -> [String] {
         guard round.leaderChanges > bound else { return [] }
         return ["\(round.leaderChanges) leader changes; at most \(bound) are allowed"]
     }
 
-    private static func availability(_ round: DrillReport.Round) -> [String] {
+    private static func availability(_ round: RoundsFigures.Round) -> [String] {
         guard let share = round.writeAvailability, share < availabilityMin else { return [] }
         return ["of writes after 8 s only \(share * 100) % were acknowledged within 1 s"]
     }
@@ -162,13 +162,13 @@ enum RoundJudgement {
     /// The longest gap while a node with a false identity tries to join.
     static let intrusionGapSecondsMax = 1.0
 
-    private static func gap(_ round: DrillReport.Round, below bound: Double) -> [String] {
+    private static func gap(_ round: RoundsFigures.Round, below bound: Double) -> [String] {
         guard round.gapSeconds >= bound else { return [] }
         return ["a gap of \(round.gapSeconds) s; the bound is \(bound) s"]
     }
 
     /// Checks that no write failed, because planned maintenance must not cause errors.
-    private static func refusals(_ round: DrillReport.Round) -> [String] {
+    private static func refusals(_ round: RoundsFigures.Round) -> [String] {
         let failed = round.refused + round.unknown
         return failed == 0 ? [] : ["\(failed) writes failed after the client's retries"]
     }
@@ -176,7 +176,7 @@ enum RoundJudgement {
     /// Checks the times in versions. If the clocks of all nodes jump, the agreed clock stops until
     /// the clocks are right again (Rule S2). Versions may then be late by the duration of the
     /// fault.
-    private static func versions(_ round: DrillReport.Round) -> [String] {
+    private static func versions(_ round: RoundsFigures.Round) -> [String] {
         let standstill =
             round.target == .all && round.injection != .clockDrift ? round.faultSeconds : 0
         guard round.versionErrorSeconds > versionErrorSecondsMax + standstill else { return [] }

@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 import TenonChecker
 import TenonClient
 import TenonCore
@@ -15,8 +15,8 @@ struct RoundRunner {
     private let probe: PauseProbe
 
     private var random: SeededGenerator
-    private var history: HistoryLog
-    private var report: DrillReport
+    private let history: HistoryLog
+    private var figures: RoundsFigures
     /// The operations of the counters' client in all rounds. The rounds share the counters, so a
     /// single check at the end covers the whole run.
     private var counterOperations: [HistoryOperation] = []
@@ -42,12 +42,12 @@ struct RoundRunner {
 
     private var scenario: DrillPlan { request.plan }
 
-    /// Runs all rounds of `request` beside the user's programs, and returns the report.
+    /// Runs all rounds of `request` beside the user's programs, and returns the figures.
     ///
     /// - Parameter earlier: the attempts on another cluster, if this run repeats them.
-    static func report(
-        of request: DrillRunner, on cluster: LocalCluster, after earlier: [DrillReport.Round]
-    ) async throws -> DrillReport {
+    static func figures(
+        of request: DrillRunner, on cluster: LocalCluster, after earlier: [RoundsFigures.Round]
+    ) async throws -> RoundsFigures {
         try await DrillSession.with(cluster, for: request) { session in
             let facts = try await cluster.withClient {
                 try await ClusterFacts(asking: $0, keyspaces: [session.homes.keyspace])
@@ -60,7 +60,7 @@ struct RoundRunner {
                 request: request, session: session, rate: rate, probe: probe,
                 random: SeededGenerator(seed: request.seed),
                 history: try HistoryLog(path: request.historyPath),
-                report: DrillReport(
+                figures: RoundsFigures(
                     plan: request.plan, injections: request.injections,
                     configuration: .init(session, rate, request.plan), attempts: earlier,
                     cluster: facts, isVolatile: LocalFile.isVolatile(cluster.directory)))
@@ -72,8 +72,8 @@ struct RoundRunner {
             } around: { _ in
                 try await runner.runAsMaintenance()
             }
-            runner.report.commands = commands
-            return runner.report
+            runner.figures.commands = commands
+            return runner.figures
         }
     }
 
@@ -82,9 +82,7 @@ struct RoundRunner {
     private mutating func runAsMaintenance() async throws {
         let client = session.probe.client
         let directory = try await client.describe()
-        guard directory.logic.inForce >= .combining, directory.repair.pausedUntil == nil else {
-            return try await run()
-        }
+        guard directory.repair.pausedUntil == nil else { return try await run() }
         try await client.direct(.repair(.pause(.days(1))))
         var failure: (any Error)?
         do { try await run() } catch { failure = error }
@@ -99,7 +97,7 @@ struct RoundRunner {
     private mutating func run() async throws {
         // Operations of the measurement belong to no round, but the histories of the counters start
         // there.
-        let measured = session.load.recorder.take().operations
+        let measured = session.load.journal.take().operations
         counterOperations = measured.filter { $0.worker == session.load.configuration.workers }
         try history.append(counterOperations)
         do {
@@ -108,14 +106,14 @@ struct RoundRunner {
             try await readAllBack()
             request.progress("checking the counters")
             try await checkCounters()
-            report.scenarios = try await session.business?.verdicts()
+            figures.scenarios = try await session.business?.verdicts() ?? []
         } catch {
             // An error of a damaged cluster must not hide the failure that came first.
-            guard report.attempts.contains(where: { $0.verdict == .failed }) else { throw error }
-            report.problems.append("the drill ended early: \(error)")
+            guard figures.attempts.contains(where: { $0.verdict == .failed }) else { throw error }
+            figures.problems.append("the drill ended early: \(error)")
         }
-        report.historySha256 = history.digest()
-        report.linearizability = overallLinearizability()
+        figures.historySha256 = history.digest()
+        figures.linearizability = overallLinearizability()
     }
 
     /// Runs the rounds, until one has wrong data or proves a negative control.
@@ -123,8 +121,8 @@ struct RoundRunner {
         for (place, plan) in request.rounds.enumerated() {
             repeat {
                 try await attempt(plan, number: place + 1)
-            } while report.attempts.needsRepetition && plan.injection.isRepeatable
-            guard let last = report.attempts.last, last.verdict == .failed else { continue }
+            } while figures.attempts.needsRepetition && plan.injection.isRepeatable
+            guard let last = figures.attempts.last, last.verdict == .failed else { continue }
             if request.isNegativeControl || last.hasWrongData(mayLose: scenario.mayLose) { return }
         }
     }
@@ -133,25 +131,26 @@ struct RoundRunner {
 
     /// Runs a round once, and appends the result.
     private mutating func attempt(_ plan: PlannedRound, number: Int) async throws {
-        let attempt = report.attempts.count { $0.round == number } + 1
+        let attempt = figures.attempts.count { $0.round == number } + 1
         request.progress(
             "round \(number) of \(request.rounds.count): "
                 + "\(plan.injection.rawValue) \(plan.target.rawValue)"
                 + (attempt > 1 ? ", attempt \(attempt)" : ""))
         let start = DrillClock.now
-        var result: DrillReport.Round
+        var result: RoundsFigures.Round
         do {
             result = try await evaluate(run(plan, number: number))
         } catch {
             throw BrokenRound(
                 round: number, cause: error, isSpoiled: isSpoiled(by: probe.pauses(since: start)))
         }
-        (result.round, result.attempt) = (number, attempt)
+        result.round = number
+        result.attempt = attempt
         let remarks = result.verdict == .inconclusive ? [result.disturbance] : result.problems
         request.progress(
             "  gap \(result.gapSeconds) s, \(result.acknowledged) writes, lost \(result.lost), "
                 + (["stale \(result.stale)"] + remarks).joined(separator: "; "))
-        report.attempts.append(result)
+        figures.attempts.append(result)
     }
 
     private func isSpoiled(by pauses: MachinePauses) -> Bool {
@@ -159,14 +158,15 @@ struct RoundRunner {
     }
 
     private mutating func run(_ plan: PlannedRound, number: Int) async throws -> RoundEvidence {
-        let serial = report.attempts.count + 1
+        let serial = figures.attempts.count + 1
         let fault = DrillFault(
             session: session, plan: plan, round: serial, turn: number - 1,
             seed: request.seed &+ UInt64(number))
         let phase = Duration.milliseconds(Int(random.below(1_000)))
         let pace = rate.pace(in: plan)
         let session = session
-        let (watch, start) = (LeaderWatch(), DrillClock.now)
+        let watch = LeaderWatch()
+        let start = DrillClock.now
         var evidence = try await StopFlag.running {
             await watch.run(session, until: $0)
         } around: {
@@ -175,23 +175,26 @@ struct RoundRunner {
             }
         }
         try fault.deleteLostDisks()
-        (evidence.claims, evidence.recording) = (watch.all, session.load.recorder.take())
+        evidence.claims = watch.all
+        evidence.recording = session.load.journal.take()
         if !session.homes.cities.isEmpty { evidence.wayHome = wayHome(evidence) }
         return evidence
     }
 
     /// Injects a fault into the running load. The caller adds the leaders and the operations.
     private func strike(
-        _ fault: DrillFault, after phase: Duration, pace: DrillLoad.Pace, since start: Instant
+        _ fault: DrillFault, after phase: Duration, pace: StandardLoad.Pace, since start: Instant
     ) async throws -> RoundEvidence {
-        let (plan, isCompared) = (fault.plan, RoundJudgement.comparesPuts(fault.plan))
+        let plan = fault.plan
+        let isCompared = RoundJudgement.comparesPuts(fault.plan)
         try await Task.sleep(for: phase + (isCompared ? RoundEvidence.comparedTime : Self.leadTime))
         // If the rate does not rise, only a stall would bring enough writes in flight. The rest of
         // this stall would count for the fault.
         if DrillRate.rises(in: plan) { try await Self.awaitWritesInFlight(session.load) }
         // Choose the nodes only now, because leadership can move under load.
         let nodes = try await fault.targets()
-        let (wallTime, before) = (Date(), DrillClock.now)
+        let wallTime = Date()
+        let before = DrillClock.now
         session.load.press(until: before + TimeSpan(Self.pressTime))
         let observed = try await fault.inject(into: nodes)
         if isCompared {
@@ -220,25 +223,25 @@ struct RoundRunner {
 
     /// Returns the duration of the load after the fault. This includes two windows of
     /// ``RecoveryTime``, because the first window can fail.
-    private func tail(of plan: PlannedRound, _ pace: DrillLoad.Pace) -> Duration {
+    private func tail(of plan: PlannedRound, _ pace: StandardLoad.Pace) -> Duration {
         let wasAway = plan.target == .all || plan.injection == .loseMajority
         let least = wasAway ? Self.restartTime : Self.tailTime
-        let writesPerSecond = max(1, pace.perSecond * OperationMix.writesOfTen / 10)
+        let writesPerSecond = max(1, pace.perSecond * StandardLoad.writesOfTen / 10)
         let interval = TimeSpan.seconds(session.tablets.count) / writesPerSecond
         let windows = RecoveryTime.window(at: interval) * 2
         return least + .nanoseconds(Int64(windows.nanoseconds))
     }
 
     /// Raises the load to the higher rate, and waits until enough writes are in flight.
-    private static func awaitWritesInFlight(_ load: DrillLoad) async throws {
+    private static func awaitWritesInFlight(_ load: StandardLoad) async throws {
         load.press(until: DrillClock.now + TimeSpan(pressTime + inFlightWait))
         try await Task.sleep(for: pressTime)
         try await Polling.holds(within: inFlightWait, every: .microseconds(500)) {
-            load.recorder.writesInFlight >= DrillRate.writesInFlightMin
+            load.journal.writesInFlight >= DrillRate.writesInFlightMin
         }
     }
 
-    private mutating func evaluate(_ evidence: RoundEvidence) async throws -> DrillReport.Round {
+    private mutating func evaluate(_ evidence: RoundEvidence) async throws -> RoundsFigures.Round {
         let pauses = probe.pauses(since: evidence.start)
         let recording = evidence.recording
         let operations = recording.operations
@@ -254,13 +257,13 @@ struct RoundRunner {
             ? ofKeys : ofKeys.filter { $0.key.map { !uncertain.contains($0) } ?? false }
         remember(certain)
         let verdict = RegisterCheck().verdict(of: certain)
-        let round = DrillReport.Round(
+        let round = RoundsFigures.Round(
             faultAt: evidence.wallTime.formatted(
                 Date.ISO8601FormatStyle(includingFractionalSeconds: true)),
             injection: evidence.plan.injection, target: evidence.plan.target,
             node: evidence.plan.target == .all ? "all" : evidence.nodes.joined(separator: ","),
             faultSeconds: evidence.faultEnd.since(evidence.fault.lowerBound).seconds,
-            rpoSeconds: DrillSummary.rpoSeconds(lost: lost, faultAt: evidence.fault.lowerBound),
+            rpoSeconds: DrillReport.rpoSeconds(lost: lost, faultAt: evidence.fault.lowerBound),
             acknowledged: recording.writes(.ok),
             refused: recording.writes(.fail) + recording.unsent,
             unknown: recording.writes(.unknown), lost: lost.count,
@@ -268,7 +271,7 @@ struct RoundRunner {
             stale: DrillMeasures.staleReads(in: certain).count,
             inFlightAtFault: DrillMeasures.writesInFlight(
                 in: operations, at: evidence.fault.lowerBound),
-            latencyMillis: DrillReport.Latency(
+            latencyMillis: RoundsFigures.Latency(
                 p50: recording.latencies.percentile(50).milliseconds,
                 p99: recording.latencies.percentile(99).milliseconds,
                 max: recording.latencies.percentile(100).milliseconds),
@@ -277,8 +280,8 @@ struct RoundRunner {
             operationsPerSecond: rate.pace(in: evidence.plan).perSecond)
         let judged = evidence.judging(round, pauses: pauses, isSpoiled: isSpoiled(by: pauses))
         let gap = judged.verdict == .inconclusive ? 0 : judged.longestGapSeconds
-        if gap >= report.drawn?.gapSeconds ?? 0 {
-            report.drawn = (timeLine(evidence), evidence.nodes, gap)
+        if gap >= figures.drawn?.gapSeconds ?? 0 {
+            figures.drawn = (timeLine(evidence), evidence.nodes, gap)
         }
         return judged
     }
@@ -302,7 +305,7 @@ struct RoundRunner {
             homeAt: evidence.observed.homeAt)
     }
 
-    private func availability(_ evidence: RoundEvidence) -> [DrillReport.CityAvailability]? {
+    private func availability(_ evidence: RoundEvidence) -> [RoundsFigures.CityAvailability]? {
         let cities = session.homes.cities.values.sorted()
         guard !cities.isEmpty else { return nil }
         let sent = evidence.recording.operations.filter {
@@ -311,7 +314,7 @@ struct RoundRunner {
         }
         return cities.map { city in
             let own = sent.filter { $0.key?.starts(with: Bytes(DrillKeys.home(of: city))) ?? false }
-            return DrillReport.CityAvailability(
+            return RoundsFigures.CityAvailability(
                 city: city, served: FaultMeasures.availability(of: own, without: .none),
                 operations: own.count)
         }
@@ -337,7 +340,7 @@ struct RoundRunner {
         for operation in operations where operation.isWrite && operation.result == .ok {
             guard let key = operation.key, let version = operation.version else { continue }
             if version > acknowledged[key]?.version ?? .zero {
-                acknowledged[key] = (version, report.attempts.count)
+                acknowledged[key] = (version, figures.attempts.count)
             }
         }
     }
@@ -348,16 +351,16 @@ struct RoundRunner {
         let contents = try await session.keyspace.contents(of: acknowledged.keys.sorted())
         for (key, write) in acknowledged
         where DrillMeasures.isLost(write.version, found: contents[key] ?? nil) {
-            report.attempts[write.place].lost += 1
-            report.attempts[write.place].lostOutsideWindow? += 1
-            report.attempts[write.place].verdict = .failed
+            figures.attempts[write.place].lost += 1
+            figures.attempts[write.place].lostOutsideWindow? += 1
+            figures.attempts[write.place].verdict = .failed
         }
     }
 
     private mutating func checkCounters() async throws {
         let problems = try await session.load.counters.settle(with: session.keyspace)
         let accounts = session.load.counters.accounts
-        report.counters = DrillReport.Counters(
+        figures.counters = RoundsFigures.Counters(
             acknowledged: accounts.reduce(0) { $0 + $1.acknowledged },
             foundApplied: accounts.reduce(0) { $0 + $1.foundApplied },
             sum: accounts.reduce(0) { $0 + ($1.known?.count ?? 0) },
@@ -365,13 +368,13 @@ struct RoundRunner {
         // If increments may be lost, the counters prove nothing.
         guard !scenario.mayLose else { return }
         let stale = DrillMeasures.staleReads(in: counterOperations).count
-        report.problems += problems + (stale > 0 ? ["\(stale) stale reads of counters"] : [])
+        figures.problems += problems + (stale > 0 ? ["\(stale) stale reads of counters"] : [])
     }
 
     private func overallLinearizability() -> String {
         let ofCounters =
             scenario.mayLose ? [] : [RegisterCheck().verdict(of: counterOperations).text]
-        let all = report.attempts.map(\.linearizability) + ofCounters
+        let all = figures.attempts.map(\.linearizability) + ofCounters
         return all.first { $0.hasPrefix("violated") } ?? all.first { $0 != "holds" } ?? "holds"
     }
 }
@@ -384,15 +387,4 @@ package struct BrokenRound: Error, CustomStringConvertible {
     package let isSpoiled: Bool
 
     package var description: String { "round \(round): \(cause)" }
-}
-
-extension Verdict {
-    /// The verdict as text for a report.
-    var text: String {
-        switch self {
-        case .holds: "holds"
-        case .violated(let violation): "violated: \(violation.explanation)"
-        case .undecided(let reason): "undecided: \(reason)"
-        }
-    }
 }

@@ -9,18 +9,19 @@ struct TabletTransfers: Sendable {
     private let client: TenonClient
     private let name: String
     private let tabletCount: Int
-    private let progress = Locked(Progress())
+    private let journal = DrillJournal(Progress())
 
-    /// The acknowledged transfers since a moment. Transfers that began earlier do not count.
     private struct Progress {
+        /// The acknowledged transfers since a moment. Transfers that began earlier do not count.
         var since = DrillClock.now
         var acknowledged = 0
+        var inFlight = 0
     }
 
     private static let accountsPerTablet = 200
     private static let amountMax: UInt64 = 1_000_000
-    /// The time between two transfers. None waits for another, so a silent tablet stops only its own.
-    private static let interval = Duration.milliseconds(2)
+    /// The rate of transfers. None waits for another, so a silent tablet stops only its own.
+    private static let perSecond = 400
     private static let inFlightMax = 256
     private static let timeout = Duration.seconds(1)
     /// The number of acknowledged transfers before each step of a fault.
@@ -70,9 +71,10 @@ struct TabletTransfers: Sendable {
 
     /// Moves money while `body` runs. The first transfers are acknowledged before it begins.
     func run<Value>(seed: UInt64, around body: () async throws -> Value) async throws -> Value {
-        try await StopFlag.running { stop in
-            try await move(seed: seed, until: stop)
-        } around: {
+        let load = DrillLoad.open(clients: 1, seed: seed, perSecond: { Self.perSecond }) {
+            await send(transfer(&$0.random))
+        }
+        return try await load.run {
             try await awaitNewTransfers()
             return try await body()
         }
@@ -80,11 +82,11 @@ struct TabletTransfers: Sendable {
 
     /// Waits until some transfers that begin after this call are acknowledged.
     func awaitNewTransfers() async throws {
-        progress.withLock { $0 = Progress() }
+        journal.record { $0 = Progress(inFlight: $0.inFlight) }
         try await Polling.require(
-            withinSeconds: Self.waitSecondsMax, every: Self.interval,
+            withinSeconds: Self.waitSecondsMax, every: .milliseconds(2),
             else: "the transfers in \(name) do not commit"
-        ) { progress.withLock { $0.acknowledged } >= Self.leadCount }
+        ) { journal.history.acknowledged >= Self.leadCount }
     }
 
     /// Returns the sum of all balances. No transfer may run.
@@ -98,25 +100,18 @@ struct TabletTransfers: Sendable {
         return values.compactMap { $0?.bytes.text.flatMap { Int($0) } }.reduce(0, +)
     }
 
-    private func move(seed: UInt64, until stop: StopFlag) async throws {
-        var random = SeededGenerator(seed: seed)
-        let keyspace = client.keyspace(name)
-        try await withThrowingTaskGroup(of: Void.self) { group in
-            var begun = 0
-            while !stop.isSet {
-                let steps = transfer(&random)
-                group.addTask {
-                    let sentAt = DrillClock.now
-                    guard
-                        (try? await keyspace.transaction(then: steps, timeout: Self.timeout)) != nil
-                    else { return }
-                    progress.withLock { if sentAt >= $0.since { $0.acknowledged += 1 } }
-                }
-                begun += 1
-                if begun > Self.inFlightMax { try await group.next() }
-                try await Task.sleep(for: Self.interval)
-            }
+    private func send(_ steps: [TransactionStep]) async {
+        let count = journal.record {
+            $0.inFlight += 1
+            return $0.inFlight
         }
+        defer { journal.record { $0.inFlight -= 1 } }
+        let sentAt = DrillClock.now
+        guard count <= Self.inFlightMax,
+            (try? await client.keyspace(name).transaction(then: steps, timeout: Self.timeout))
+                != nil
+        else { return }
+        journal.record { if sentAt >= $0.since { $0.acknowledged += 1 } }
     }
 
     private func transfer(_ random: inout SeededGenerator) -> [TransactionStep] {

@@ -8,12 +8,17 @@
 // This module has the drills of `tenon drill run`, which use real processes. TenonDrills is the
 // library below them.
 //
-//     load      DrillLoad ─────▶ client ───────────────┐
+//     DrillLoad ─▶ the drill's calls ─▶ nodes ◀─ the drill's fault
+//                         └─▶ DrillJournal ─▶ the drill's figures and checks ─▶ DrillReport
+//
+// Most drills run rounds. They share their calls and their figures:
+//
+//     calls     StandardLoad ──▶ client ───────────────┐
 //               DrillCounters ─▶ client ─▶ ClientProxy ─┼─▶ nodes ◀─ DrillFault
 //               BusinessSuite ─▶ client ───────────────┘
 //
-//     results   HistoryRecorder: all operations ───────┐
-//               LeaderWatch: all leaders ──────────────┼─▶ RoundRunner ─▶ DrillReport
+//     figures   DrillJournal: all operations ──────────┐
+//               LeaderWatch: all leaders ──────────────┼─▶ RoundRunner ─▶ RoundsFigures
 //               PauseProbe: pauses of the machine ─────┤
 //               BusinessVerdict: checked sums ─────────┘
 //
@@ -23,13 +28,13 @@
 //
 // ## Outputs
 //
-// - `DrillResult`: the JSON, the text and the summary of any drill.
+// - `DrillReport`: the verdict, the JSON and the text of any drill.
 // - `DrillFiling`: its files with the page and the picture, and their digests.
 // - The history of all operations, for `tenon-sim check`.
 //
 // ## Invariants
 //
-// - The load is an open loop. Operations start at a fixed rate, and latencies count from the due
+// - Rounds use an open loop. Operations start at a fixed rate, and latencies count from the due
 //   time, so a stalled cluster cannot hide its delays.
 // - A fault strikes while many writes are in flight, unless the round judges latency or strikes a
 //   follower.
@@ -46,10 +51,11 @@
 // ## Where to read first
 //
 // - `DrillCatalogue.swift`: all scenarios, with their faults and bounds.
-// - `DrillRunner.swift`: the cluster and the result of any built-in drill.
+// - `DrillRunner.swift`: the cluster and the report of any built-in drill.
 // - `RoundRunner.swift`: a round from the start of the load to the measured values.
 // - `DrillFault.swift`: the injection of a fault, and the recovery of the cluster.
-// - `Load/DrillLoad.swift`: the open loop.
+// - `Report/DrillReport.swift`: the checks, and the verdict that follows from them.
+// - `RepairDrill.swift`: a short drill with calls of its own.
 // - `RoundJudgement.swift`: the bounds that a round must keep.
 //
 // `Docs/Guides/Drills.md` explains how to run drills and how to write your own.

@@ -5,8 +5,8 @@
 // This library runs drills of your own as Swift tests. The nodes are processes of an installed
 // `tenon`, so the library compiles no server. TenonDrillSuite has the built-in drills.
 //
-//     load ─▶ client ─▶ ClientProxy ─▶ nodes ◀─ fault
-//                           └─▶ TrafficHistory ─▶ Drill.Report ◀─ PauseProbe
+//     DrillLoad ─▶ client ─▶ ClientProxy ─▶ nodes ◀─ fault
+//                                └─▶ TrafficHistory ─▶ DrillJournal ─▶ Drill.Report ◀─ PauseProbe
 //
 // ## Inputs
 //
@@ -24,4 +24,5 @@
 // ## Where to read first
 //
 // - `Custom/Drill.swift`: the public interface, and the shortest complete drill.
+// - `Load/DrillLoad.swift` and `Load/DrillJournal.swift`: the load and the record of all drills.
 // - `Verdict/MachinePauses.swift`: the part of a measured time that a pause explains.

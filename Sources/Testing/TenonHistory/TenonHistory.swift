@@ -27,6 +27,6 @@
 //
 // ## Where to read first
 //
-// - `HistoryOperation+Encoding.swift`: all fields of a line.
+// - `HistoryLine.swift`: all fields of a line.
 // - `HistoryFile.swift`: the functions for whole files.
-// - `Transaction+JSON.swift`: the form of transactions.
+// - `HistoryPart.swift`: the objects within a line, such as the steps of transactions.

@@ -1,4 +1,4 @@
-internal import Foundation
+import FoundationEssentials
 package import TenonCore
 internal import TenonText
 
@@ -201,7 +201,7 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
     /// The arguments of `tenon serve` that take no value.
     static let flags: Set = [
         volatileFolder, faultInjection, "--allow-core-dumps", "--compress-links",
-        "--http-token-alone", "--insecure", "--replicate-at-once", "--witness",
+        "--http-token-alone", "--insecure", "--migrate", "--replicate-at-once", "--witness",
     ]
 
     /// Returns each option once, and flags without values: `true` keeps a flag, `false` removes it.

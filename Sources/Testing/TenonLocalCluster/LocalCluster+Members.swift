@@ -114,7 +114,7 @@ extension LocalCluster {
         do throws(TenonError) {
             // A local cluster only plays its places, so it needs to keep only the policies.
             let order = DirectoryOrder.remove(node: node.name, replacement: replacement?.name)
-            version = try await client.direct(client.describe().forcing(order))
+            version = try await client.direct(.forced(order))
         } catch {
             // After `tenon node remove`, only the file `cluster.json` still has the node.
             guard error.kind == .invalid,

@@ -33,6 +33,8 @@ extension LocalCluster {
         package var hosts: Int?
         /// The path of the program that the nodes run; nil for the program of this process.
         package var program: String?
+        /// Whether this start may migrate older data. The cluster does not save this consent.
+        package var migrates = false
 
         package init(
             nodes: Int? = nil, basePort: Int? = nil, host: LoopbackHost? = nil,
@@ -58,7 +60,7 @@ extension LocalCluster {
         do {
             try cluster.createCertificates()
             let members = cluster.layout.nodes.filter { !$0.isToJoin }
-            for node in members { try cluster.launch(node) }
+            for node in members { try cluster.launch(node, migrating: request.migrates) }
             try await cluster.awaitServing(launched: members)
             let started = try await cluster.joiningWitnesses()
             if isNew, cluster.layout.hostCount != nil { try await cluster.awaitFirstLayout() }
@@ -161,11 +163,13 @@ extension LocalCluster {
     /// Starts the process of a node, and writes the pid file. Returns before the node serves.
     ///
     /// - Parameter log: the path for the output; nil for the usual file of the node.
-    package func launch(_ node: Node, log: String? = nil) throws(ClusterError) {
+    package func launch(_ node: Node, log: String? = nil, migrating: Bool = false)
+        throws(ClusterError)
+    {
         guard process(of: node) == nil else { throw .nodeAlreadyRunning(name: node.name) }
         try LocalFile.makeFolder(folder(of: node))
         let program = try executable()
-        var arguments = serveArguments(of: node)
+        var arguments = serveArguments(of: node) + (migrating ? ["--migrate"] : [])
         // Founders need not wait if no other member exists. An older program lacks the setting.
         if layout.nodes.allSatisfy(layout.isFounder), !arguments.contains("--founding-wait"),
             try program == ProcessLauncher.ownExecutable()
@@ -191,7 +195,7 @@ extension LocalCluster {
         guard layout.isInsecure || LocalFile.exists(authority.path) else {
             throw ClusterError.badSetting(
                 "\(directory) has no certificates, like a cluster of release 0.1: run "
-                    + "`tenon cluster stop`, then `tenon cluster start`")
+                    + "`tenon cluster stop`, then `tenon cluster start --migrate`")
         }
         for node in nodes { try await stop(node) }
         for node in nodes { try launch(node) }

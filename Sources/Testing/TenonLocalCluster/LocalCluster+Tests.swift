@@ -1,4 +1,4 @@
-internal import Foundation
+import FoundationEssentials
 
 /// Local clusters for tests, in this package and in other packages.
 extension LocalCluster {

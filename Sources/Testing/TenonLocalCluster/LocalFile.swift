@@ -1,5 +1,6 @@
 internal import CTenon
-internal import Foundation
+import FoundationEssentials
+import TenonText
 
 /// File operations of a local cluster. Each error names the operation and the path.
 package enum LocalFile {
@@ -41,11 +42,11 @@ package enum LocalFile {
 
     /// Returns the regular files in a folder and its subfolders, with their sizes.
     package static func files(under folder: String) throws -> [(path: String, bytes: Int)] {
-        let names = FileManager.default.enumerator(atPath: folder)?.compactMap { $0 as? String }
-        return try (names ?? []).compactMap { name in
+        guard exists(folder) else { return [] }
+        return try FileManager.default.subpathsOfDirectory(atPath: folder).compactMap { name in
             let attributes = try FileManager.default.attributesOfItem(atPath: folder + "/" + name)
             guard attributes[.type] as? FileAttributeType == .typeRegular else { return nil }
-            return (folder + "/" + name, attributes[.size] as? Int ?? 0)
+            return (folder + "/" + name, Int(attributes[.size] as? UInt ?? 0))
         }
     }
 
@@ -68,9 +69,7 @@ package enum LocalFile {
         do {
             return try body()
         } catch {
-            let cocoa = error as NSError
-            let cause = cocoa.userInfo[NSUnderlyingErrorKey] as? NSError ?? cocoa
-            throw .system(call: call, path: path, message: cause.localizedDescription)
+            throw .system(call: call, path: path, message: error.fileProblem)
         }
     }
 }

@@ -1,5 +1,6 @@
-import Foundation
+import FoundationEssentials
 import Glibc
+import TenonClient
 
 /// A blocking TCP socket on the loopback address, for the proxies and loads of drills.
 package struct LoopbackSocket: Hashable, Sendable {
@@ -105,9 +106,8 @@ package struct LoopbackSocket: Hashable, Sendable {
 /// that all tasks share.
 package enum BackgroundThread {
     package static func run(_ body: @escaping @Sendable () -> Void) {
-        let thread = Thread(block: body)
-        thread.name = "lossy-proxy"
-        thread.start()
+        let hasStarted = OwnThread.start(body)
+        precondition(hasStarted, "the system allows no further thread: raise `ulimit -u`")
     }
 
     /// Runs `body` on a thread of its own, and returns its result.

@@ -1,4 +1,4 @@
-internal import Foundation
+import FoundationEssentials
 internal import Glibc
 
 /// A process, identified by its process ID and its start time. Linux reuses process IDs, so the ID

@@ -1,16 +1,16 @@
 internal import CTenon
-internal import Foundation
+internal import FoundationEssentials
 internal import Glibc
 
-/// Starts the processes of local clusters and drills.
+/// Starts the processes of local clusters and drills. They can outlive this process, which the
+/// children of swift-subprocess cannot.
 package enum ProcessLauncher {
     /// Returns the path of this process's own program, which the nodes also run.
     package static func ownExecutable() throws(ClusterError) -> String {
         do {
             return try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
         } catch {
-            throw .system(
-                call: "readlink", path: "/proc/self/exe", message: error.localizedDescription)
+            throw .system(call: "readlink", path: "/proc/self/exe", message: "\(error)")
         }
     }
 
@@ -43,21 +43,6 @@ package enum ProcessLauncher {
             throw .system(call: "read", path: "/proc/\(pid)/stat", message: "no such process")
         }
         return identity
-    }
-
-    /// Runs a program to its end, and returns its standard output; nil if the program has failed.
-    /// Blocks the thread.
-    package static func output(of executable: String, arguments: [String], hidesErrors: Bool)
-        throws -> String?
-    {
-        let (process, pipe) = (Process(), Pipe())
-        (process.executableURL, process.arguments) = (URL(filePath: executable), arguments)
-        process.standardOutput = pipe
-        if hidesErrors { process.standardError = FileHandle.nullDevice }
-        try process.run()
-        let output = pipe.fileHandleForReading.readDataToEndOfFile()
-        process.waitUntilExit()
-        return process.terminationStatus == 0 ? String(decoding: output, as: UTF8.self) : nil
     }
 
     private static func spawn(_ executable: String, arguments: [String], log: String) -> Int32 {

@@ -1,4 +1,3 @@
-internal import NIOCore
 internal import TenonClient
 internal import TenonCore
 internal import TenonText
@@ -9,7 +8,7 @@ public final class MemoryCluster: Sendable {
     private static let stepMax = Duration.seconds(2 * 366 * 86_400)
 
     let client: TenonClient
-    let transport: MemoryTransport
+    let world: MemoryWorld
     private let schedule: Locked<FaultSchedule>
 
     /// Starts the nodes and their client, which share a thread.
@@ -17,11 +16,12 @@ public final class MemoryCluster: Sendable {
         async throws
     {
         let schedule = Locked(FaultSchedule(faults, seed: layout.seed))
-        let transport = MemoryTransport(on: ClientThreads.borrow())
+        let world = MemoryWorld(seed: layout.seed)
         var configuration = configuration
-        (configuration.isInsecure, configuration.eventLoopGroup) = (true, nil)
-        configuration.transport = transport
-        // No node in memory is silent, but a busy machine could make it seem so.
+        configuration.isInsecure = true
+        configuration.eventLoopGroup = nil
+        configuration.world = world
+        // No node in memory is silent, so the client need not ask whether a node is alive.
         configuration.silenceBound = .seconds(3_600)
         configuration.retryPauseMin = .milliseconds(1)
         configuration.retryPauseMax = .milliseconds(10)
@@ -29,21 +29,21 @@ public final class MemoryCluster: Sendable {
             configuration.rerunsClosure = { schedule.withLock { $0.draw(.rerunClosures) != nil } }
         }
         do {
-            let endpoints = try await transport.start(layout, schedule: schedule)
+            let endpoints = try await world.start(layout, schedule: schedule)
             client = try TenonClient(
-                endpoints: endpoints.map { try Endpoint($0) }, configuration: configuration,
-                on: transport.eventLoop)
+                endpoints: endpoints.map { try Endpoint($0) }, configuration: configuration)
         } catch {
-            await transport.stop()
+            await world.stop()
             throw error
         }
-        (self.schedule, self.transport) = (schedule, transport)
+        self.schedule = schedule
+        self.world = world
     }
 
-    /// Lets the cluster's time pass without a wait, so that lifetimes and leases end.
+    /// Lets the cluster's time pass without a wait, so that TTLs and leases end.
     ///
     /// The cluster acts as if all its machines had been frozen. It then runs for a quarter of a
-    /// second beyond `duration`, to delete the expired values. The clocks of the test do not move.
+    /// second beyond `duration`, to delete the expired values. The client's clock does not move.
     ///
     /// - Throws: A `TenonError` of the kind `invalid` for a duration below zero or above two years,
     ///   or `unavailable` after the end of the cluster.
@@ -52,7 +52,7 @@ public final class MemoryCluster: Sendable {
             throw TenonError(
                 .invalid, .notApplied, "time cannot advance by \(duration): give 0 to two years")
         }
-        await transport.advanceTime(by: TimeSpan(duration))
+        await world.advanceTime(by: TimeSpan(duration))
         // The client learns the new time from the welcome of a new connection.
         _ = try await client.describe()
     }
@@ -71,6 +71,6 @@ public final class MemoryCluster: Sendable {
     /// Closes the client, frees the nodes, and gives the thread back.
     func stop() async {
         await client.shutdown()
-        await transport.stop()
+        await world.stop()
     }
 }

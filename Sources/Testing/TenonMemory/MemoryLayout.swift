@@ -2,6 +2,7 @@ internal import TenonClient
 internal import TenonCore
 internal import TenonLog
 internal import TenonNode
+internal import TenonNodeLoop
 internal import TenonSimulator
 internal import TenonWire
 
@@ -21,8 +22,10 @@ struct MemoryLayout: Sendable {
     func makeCluster() throws(TenonError) -> SimulatedCluster {
         var options = ClusterOptions(seed: seed)
         options.nodeCount = nodeCount
-        (options.networkDelay, options.logDelay) = (Self.delays, Self.delays)
-        (options.jobDelay, options.turnDelay) = (Self.delays, Self.delays.upperBound)
+        options.networkDelay = Self.delays
+        options.logDelay = Self.delays
+        options.jobDelay = Self.delays
+        options.turnDelay = Self.delays.upperBound
         // The largest transaction must fit.
         options.log = LogConfiguration(segmentBytes: LogConfiguration.smallestServingSegmentBytes)
         let cluster = SimulatedCluster(options)

@@ -1,7 +1,7 @@
-internal import NIOCore
 internal import TenonClient
 internal import TenonCore
 internal import TenonNode
+internal import TenonNodeSettings
 internal import TenonSimulator
 internal import TenonWire
 
@@ -22,14 +22,13 @@ final class Switchboard {
         var problem: String?
 
         init(node: Int, receiver: TransportReceiver) {
-            (self.node, self.receiver) = (node, receiver)
+            self.node = node
+            self.receiver = receiver
         }
     }
 
     /// The time without an event after which the cluster counts as waiting.
     private static let quietSpan = MemoryLayout.delays.upperBound * 2
-    /// The longest real wait that the cluster makes up for. A busy machine would never catch up.
-    private static let catchUpMax = TimeSpan.milliseconds(100)
     /// The time that leaders need to delete an expired value.
     private static let expiryDelay = TimeSpan.milliseconds(250)
     /// The longest life of a doomed leader after a write was sent, in microseconds. About half of
@@ -41,23 +40,16 @@ final class Switchboard {
 
     let cluster: SimulatedCluster
     private let schedule: Locked<FaultSchedule>
-    private let eventLoop: any EventLoop
     /// The open lines, in the order of their numbers.
     private var lines: [(number: Int, line: Line)] = []
-    private var timer: Scheduled<Void>?
-    /// The real time since which the cluster has not run.
-    private var waitingSince = NIODeadline.now()
 
-    init(_ cluster: SimulatedCluster, schedule: Locked<FaultSchedule>, on eventLoop: any EventLoop)
-    {
-        (self.cluster, self.schedule, self.eventLoop) = (cluster, schedule, eventLoop)
+    init(_ cluster: SimulatedCluster, schedule: Locked<FaultSchedule>) {
+        self.cluster = cluster
+        self.schedule = schedule
     }
 
     /// The addresses of the nodes, in their order. They are only names: nothing connects to them.
     var endpoints: [String] { cluster.hosts.map { cluster.configuration(of: $0).address } }
-
-    /// Ends the timer, which holds the last other reference to this object.
-    func stop() { timer.take()?.cancel() }
 
     // MARK: Events of clients
 
@@ -88,8 +80,8 @@ final class Switchboard {
 
     /// Ends a line that its client has left.
     func close(_ number: Int) {
-        guard let place = lines.firstIndex(where: { $0.number == number }) else { return }
-        lines.remove(at: place).line.connection?.reset()
+        guard let index = lines.firstIndex(where: { $0.number == number }) else { return }
+        lines.remove(at: index).line.connection?.reset()
     }
 
     private func greet(_ bytes: [UInt8], on line: Line) {
@@ -134,6 +126,9 @@ final class Switchboard {
 
     // MARK: Time
 
+    /// Runs the cluster for a span that has passed for the clients.
+    func run(for span: TimeSpan) { turn { cluster.run(for: span) } }
+
     /// Freezes all nodes for `span`, which costs no events, and then lets them expire values.
     func advanceTime(by span: TimeSpan) {
         turn {
@@ -150,15 +145,11 @@ final class Switchboard {
         }
     }
 
-    /// Runs the cluster for the real time that it has waited, and then for the results of `event`.
+    /// Runs `event`, then the cluster for its results, and then passes these to the clients.
     private func turn(_ event: () -> Void) {
-        let waited = UInt64(max(0, (NIODeadline.now() - waitingSince).nanoseconds))
-        cluster.run(for: min(TimeSpan(nanoseconds: waited), Self.catchUpMax))
         event()
         settle()
         deliver()
-        waitingSince = .now()
-        armTimer()
     }
 
     private func settle() {
@@ -173,16 +164,6 @@ final class Switchboard {
             guard let problem = line.problem else { continue }
             line.receiver.closed(problem)
             close(number)
-        }
-    }
-
-    private func armTimer() {
-        timer?.cancel()
-        let pause = max(cluster.nextEventAt?.since(cluster.now) ?? .seconds(1), .milliseconds(1))
-        timer = eventLoop.assumeIsolated().scheduleTask(in: .nanoseconds(Int64(pause.nanoseconds)))
-        {
-            // A timer that is already due runs in spite of its cancellation.
-            if self.timer != nil { self.turn {} }
         }
     }
 }

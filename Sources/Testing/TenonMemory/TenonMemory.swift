@@ -1,23 +1,25 @@
 // ## Purpose
 //
 // The tests of an application get a real client of real nodes, without sockets, files or processes.
-// The nodes run in a `SimulatedCluster`, on the thread of the client.
+// The tasks of the test, the client and a `SimulatedCluster` take turns on one thread.
 //
-//     tasks ─▶ TenonClient ─▶ MemoryTransport ─▶ Switchboard ─▶ SimulatedCluster
-//                                                     ▲
-//                                               FaultSchedule
+//     tasks ─▶ TenonClient ─▶ MemoryWorld ─▶ Switchboard ─▶ SimulatedCluster
+//                                  │              ▲
+//                             VirtualLoop    FaultSchedule
 //
 // ## Invariants
 //
 // - Only the event loop accesses the cluster.
-// - The client's clock is real, and the cluster's clock is virtual. Virtual time follows real time
-//   while the cluster waits, and runs ahead for elections and for `advanceTime(by:)`.
+// - If the tasks wait only for Tenon and for each other, no clock of the machine decides a result.
+// - The cluster's time moves with the client's virtual clock, and runs ahead for elections and for
+//   `advanceTime(by:)`.
 // - A fault shows the application nothing that a real cluster could not show.
 //
 // ## Where to read first
 //
 // - This file: the functions that tests call.
-// - `Switchboard.swift`: connections, time and faults.
+// - `VirtualLoop.swift`: when time moves.
+// - `Switchboard.swift`: connections and faults.
 
 @_exported public import TenonClient
 
@@ -28,8 +30,11 @@
 ///     try await tenon.keyspace("default").put("alice", "100")
 /// }
 /// ```
+/// The client and the cluster run on virtual time. `body` and its child tasks take turns on the
+/// client's thread. If they wait only for Tenon and for each other, a seed repeats its whole run.
+///
 /// - Parameters:
-///   - seed: Decides which writes and closures meet a fault. It does not decide the order of tasks.
+///   - seed: Decides the faults, and all random numbers of the client and the cluster.
 ///   - faults: The faults that happen while `body` runs.
 ///   - keyspaces: The keyspaces to create beside `default`.
 ///   - borders: The keys at which a new tablet begins, in each keyspace.
@@ -67,7 +72,11 @@ public func withMemoryTenon<Result>(
         borders: borders.map(\.tenonBytes))
     let cluster = try await MemoryCluster(layout, faults: faults, configuration: configuration)
     do {
-        let result = try await body(cluster.client, cluster)
+        let result = try await withTaskExecutorPreference(cluster.client.taskExecutor) {
+            // The way to this thread takes real time, which must not reach the clock.
+            cluster.world.loop.setRunning(true)
+            return try await body(cluster.client, cluster)
+        }
         await cluster.stop()
         return result
     } catch {
@@ -77,7 +86,7 @@ public func withMemoryTenon<Result>(
 }
 
 extension TenonClient.Configuration {
-    /// The default of tests in memory. Its timeout is a minute, so a busy machine fails no test.
+    /// The default of tests in memory. Its timeout is a minute of virtual time.
     public static var inMemory: Self {
         var configuration = Self()
         configuration.timeout = .seconds(60)

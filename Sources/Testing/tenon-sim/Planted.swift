@@ -1,10 +1,10 @@
 #if PLANTED_FAULTS
     import ArgumentParser
-    import Foundation
+    import FoundationEssentials
     import TenonCore
     import TenonSimulator
 
-    struct Planted: ParsableCommand {
+    struct Planted: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Plant each fault into the engine and count the seeds until a check sees it.",
             discussion: """
@@ -65,13 +65,13 @@
             }
         }
 
-        func run() throws {
+        func run() async throws {
             if list { return faults.forEach { print($0) } }
             var results: [PlantedResult] = []
             var knownSeeds = try known.map(KnownSeeds.init(at:))
             for fault in faults {
                 unsafe plantedFault = fault
-                let result = try hunt(fault, beginningWith: knownSeeds?[fault])
+                let result = try await hunt(fault, beginningWith: knownSeeds?[fault])
                 try knownSeeds?.note(result.firstSeed, of: fault)
                 results.append(result)
                 // Each result is printed at once, because the next fault can take minutes.
@@ -85,7 +85,7 @@
 
         private func hunt(
             _ fault: PlantedFault, beginningWith known: UInt64?
-        ) throws -> PlantedResult {
+        ) async throws -> PlantedResult {
             let begin = ContinuousClock.now
             let scenario = scenario ?? fault.scenario
             var seeds: [UInt64] = []
@@ -95,7 +95,7 @@
             for range in 0..<ranges {
                 let first = 1 + UInt64(range) * 1_000_000
                 if range == 0, let known,
-                    let caught = try firstCatch(of: fault, in: known...known, scenario)
+                    let caught = try await firstCatch(of: fault, in: known...known, scenario)
                 {
                     firstSeed = known
                     seeds.append(1)
@@ -104,7 +104,9 @@
                 }
                 if noSearch { break }
                 let all = first...(first + seedsMax - 1)
-                guard let caught = try firstCatch(of: fault, in: all, scenario) else { continue }
+                guard let caught = try await firstCatch(of: fault, in: all, scenario) else {
+                    continue
+                }
                 if range == 0 { firstSeed = caught.seed }
                 seeds.append(caught.seed - first + 1)
                 checks[caught.check, default: 0] += 1
@@ -122,38 +124,30 @@
         /// check; nil if no check finds the fault.
         private func firstCatch(
             of fault: PlantedFault, in seeds: ClosedRange<UInt64>, _ scenario: String
-        ) throws -> (seed: UInt64, check: String)? {
-            let pool = try WorkerPool(
+        ) async throws -> (seed: UInt64, check: String)? {
+            let pool = WorkerPool(
                 seeds: seeds, jobs: jobs, scenario: scenario, allThreads: fault.needsThreads)
-            defer { pool.stop() }
-            while !pool.isOver {
-                for event in try pool.next(within: 1) {
-                    switch event {
-                    case .record(let record):
-                        guard let failure = record.failure,
-                            fault.checks.contains(where: { $0.name == failure.check }),
-                            try isClean(record.seed, scenario)
-                        else { continue }
-                        return (record.seed, failure.check)
-                    case .trapped(let seed, _):
-                        let isExpected = fault.checks.contains { $0.name == Check.trap.name }
-                        guard isExpected, try isClean(seed, scenario) else { continue }
-                        return (seed, Check.trap.name)
-                    }
-                }
+            var caught: (seed: UInt64, check: String)?
+            try await pool.run { event in
+                guard let failure = event.failure,
+                    fault.checks.contains(where: { $0.name == failure.check }),
+                    try await isClean(failure.seed, scenario)
+                else { return .proceed }
+                caught = failure
+                return .stop
             }
-            return nil
+            return caught
         }
 
         /// Whether the seed passes without a planted fault. Otherwise, a failure of the seed proves
         /// nothing about the planted fault.
-        private func isClean(_ seed: UInt64, _ scenario: String) throws -> Bool {
+        private func isClean(_ seed: UInt64, _ scenario: String) async throws -> Bool {
             let planted = unsafe plantedFault
             unsafe plantedFault = nil
             defer { unsafe plantedFault = planted }
             let file = try RunRecord.drawn(
                 seed: seed, scenario, allThreads: planted?.needsThreads ?? false)
-            guard let check = try Shrink.failure(of: file) else { return true }
+            guard let check = try await Shrink.failure(of: file) else { return true }
             let note = "seed \(seed) of \(scenario) fails without a plant, too: \(check)"
             try Console.note(note)
             return false
@@ -206,9 +200,9 @@
 
         var text: String {
             let count = seeds.map { "\($0) seeds" } ?? "NOT CAUGHT"
-            return fault.padding(toLength: 30, withPad: " ", startingAt: 0)
-                + count.padding(toLength: 12, withPad: " ", startingAt: 0)
-                + String(format: "%6.1f s  ", seconds)
+            let time = seconds.text(digits: 1)
+            return fault + fault.padding(to: 30) + count + count.padding(to: 12)
+                + time.padding(to: 6) + time + " s  "
                 + "\(RunRecord.list(checks)) (\(scenario); \(seedsOfRanges))"
         }
     }

@@ -2,7 +2,7 @@ import ArgumentParser
 import TenonCore
 
 /// The option `--plant`, which breaks one rule of the engine before the simulation starts. Only a
-/// build with the package trait `PlantedFaults` has this option.
+/// debug build, or one with the package trait `PlantedFaults`, has this option.
 struct Planting: ParsableArguments {
     #if PLANTED_FAULTS
         @Option(help: "Plant this fault into the engine: see tenon-sim planted --list.")

@@ -1,9 +1,10 @@
 import ArgumentParser
-import Foundation
+import FoundationEssentials
 import TenonChecker
 import TenonHistory
 import TenonCore
 import TenonSimulator
+import TenonText
 
 struct Run: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -119,19 +120,13 @@ struct Worker: ParsableCommand {
             try Console.say(line)
             seed += step
             // The pool starts another child process for the remaining seeds.
-            if Worker.residentBytes > Worker.residentBytesMax { return }
+            if ProcessMemory()?.residentBytes ?? 0 > Worker.residentBytesMax { return }
         }
     }
 
     /// The memory, in bytes, above which the process ends after a seed. Large runs fragment the
     /// heap, so the process would return little of this memory.
-    private static let residentBytesMax = 2 << 30
-
-    private static var residentBytes: Int {
-        let fields = (try? String(contentsOfFile: "/proc/self/statm", encoding: .utf8))?
-            .split(separator: " ")
-        return (fields.flatMap { $0.count > 1 ? Int($0[1]) : nil } ?? 0) * Int(getpagesize())
-    }
+    private static let residentBytesMax: UInt64 = 2 << 30
 }
 
 struct List: ParsableCommand {
@@ -141,9 +136,7 @@ struct List: ParsableCommand {
     func run() {
         print("Scenarios")
         for (name, summary) in ScenarioCatalogue.names {
-            print(
-                "  \(name.padding(toLength: 20, withPad: " ", startingAt: 0))", terminator: "")
-            print(summary)
+            print("  " + name + name.padding(to: 20) + summary)
         }
         print("Workloads\n  " + WorkloadCatalogue.names.joined(separator: ", "))
         print("Marks")
@@ -156,7 +149,7 @@ enum Files {
         do {
             return Array(try Data(contentsOf: URL(filePath: path)))
         } catch {
-            throw Problem("cannot read \(path): \(error.localizedDescription)")
+            throw Problem("cannot read \(path): \(error.fileProblem)")
         }
     }
 
@@ -167,7 +160,7 @@ enum Files {
                 at: url.deletingLastPathComponent(), withIntermediateDirectories: true)
             try Data(text.utf8).write(to: url)
         } catch {
-            throw Problem("cannot write \(path): \(error.localizedDescription)")
+            throw Problem("cannot write \(path): \(error.fileProblem)")
         }
     }
 }

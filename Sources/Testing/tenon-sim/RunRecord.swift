@@ -1,6 +1,8 @@
-import Foundation
+import FoundationEssentials
+import Glibc
 import TenonCore
 import TenonSimulator
+import TenonText
 
 /// The result of a run. `--json` prints the result as a line of JSON, and a worker sends the same
 /// line to its ``WorkerPool``.
@@ -85,9 +87,10 @@ struct RunRecord: Codable {
             "seed \(seed), scenario \(scenario): trace \(trace)",
             "  setting: " + (setting.isEmpty ? "none" : setting),
             "  \(operations) operations, \(answered) answered, \(unknown) of unknown outcome",
-            String(
-                format: "  %.1f s of virtual time in %.2f s (%.0f times real time), ",
-                virtualSeconds, realSeconds, pace) + "\(events) events, \(steps) steps checked",
+            "  \(virtualSeconds.text(digits: 1)) s of virtual time in "
+                + "\(realSeconds.text(digits: 2)) s "
+                + "(\(pace.text(digits: 0)) times real time), "
+                + "\(events) events, \(steps) steps checked",
             "  faults: " + RunRecord.list(faults),
             "  features: " + RunRecord.list(features),
             "  marks: " + RunRecord.list(marks),
@@ -117,5 +120,17 @@ extension Encodable {
         let encoder = JSONEncoder()
         encoder.outputFormatting = formatting.union(.sortedKeys)
         return String(decoding: try encoder.encode(self), as: UTF8.self)
+    }
+}
+
+extension Double {
+    /// Returns the number with `digits` digits after the point.
+    func text(digits: Int) -> String { JSON.decimal(self, digits: digits).text }
+}
+
+extension String {
+    /// Returns the spaces that fill a column of `width` characters beside this text, at least one.
+    func padding(to width: Int) -> String {
+        String(repeating: " ", count: Swift.max(1, width - count))
     }
 }

@@ -1,4 +1,5 @@
-import Foundation
+import FoundationEssentials
+import Subprocess
 import TenonSimulator
 
 /// Shortens a failed run: removes faults and changed dimensions while the same check still fails.
@@ -22,8 +23,8 @@ struct Shrink {
     }
 
     /// Returns the shortest run that the search has found.
-    mutating func run() throws -> ReplayFile {
-        try shortenSchedule()
+    mutating func run() async throws -> ReplayFile {
+        try await shortenSchedule()
         // The segment size stays. Without this dimension, the log is too small for the long values
         // that the other dimensions and the faults may write.
         var kept: [TenonSimulator.Dimension] = [.segmentMebibytes]
@@ -32,17 +33,17 @@ struct Shrink {
         for dimension in best.setting.dimensions where !kept.contains(dimension) && !isOver {
             var candidate = best
             candidate.setting[dimension] = nil
-            if try fails(candidate) { best = candidate }
+            if try await fails(candidate) { best = candidate }
         }
         return best
     }
 
     private var isOver: Bool { tries >= Shrink.triesMax || elapsed >= Shrink.secondsMax }
 
-    private mutating func shortenSchedule() throws {
+    private mutating func shortenSchedule() async throws {
         var piece = max(1, best.schedule.events.count / 2)
         while true {
-            let isShorter = try removePieces(of: piece)
+            let isShorter = try await removePieces(of: piece)
             if piece == 1, !isShorter { return }
             if !isShorter { piece = max(1, piece / 2) }
             guard !isOver else { return }
@@ -51,14 +52,14 @@ struct Shrink {
 
     private var elapsed: Double { (ContinuousClock.now - begin) / .seconds(1) }
 
-    private mutating func removePieces(of size: Int) throws -> Bool {
+    private mutating func removePieces(of size: Int) async throws -> Bool {
         var isShorter = false
         var start = 0
         while start < best.schedule.events.count, !isOver {
             var candidate = best
             let end = min(start + size, candidate.schedule.events.count)
             candidate.schedule.events.removeSubrange(start..<end)
-            if try fails(candidate) {
+            if try await fails(candidate) {
                 best = candidate
                 isShorter = true
             } else {
@@ -68,28 +69,26 @@ struct Shrink {
         return isShorter
     }
 
-    private mutating func fails(_ candidate: ReplayFile) throws -> Bool {
+    private mutating func fails(_ candidate: ReplayFile) async throws -> Bool {
         tries += 1
-        return try Shrink.failure(of: candidate) == check
+        return try await Shrink.failure(of: candidate) == check
     }
 
     /// Runs a replay in a child process. Returns the name of the check that failed; nil if all
     /// checks passed.
-    static func failure(of file: ReplayFile) throws -> String? {
+    static func failure(of file: ReplayFile) async throws -> String? {
         let url = FileManager.default.temporaryDirectory
             .appending(path: "tenon-sim-\(ProcessInfo.processInfo.processIdentifier).replay")
         try Data(file.text.utf8).write(to: url)
         defer { try? FileManager.default.removeItem(at: url) }
-        let process = Process.ofOwnProgram(["replay", url.path, "--json"])
-        let pipe = Pipe()
-        process.standardOutput = pipe
-        process.standardError = FileHandle.nullDevice
-        try process.run()
-        let data = pipe.fileHandleForReading.readDataToEndOfFile()
-        process.waitUntilExit()
-        switch process.terminationStatus {
-        case 0: return nil
-        case 1: return try JSONDecoder().decode(RunRecord.self, from: data).failure?.check
+        let replay = try await Subprocess.run(
+            WorkerPool.ownProgram(["replay", url.path, "--json"] + Planting.arguments),
+            output: .bytes(limit: WorkerPool.outputBytesMax))
+        switch replay.terminationStatus {
+        case .exited(0): return nil
+        case .exited(1):
+            let record = try JSONDecoder().decode(RunRecord.self, from: Data(replay.standardOutput))
+            return record.failure?.check
         default: return Check.trap.name
         }
     }

@@ -1,9 +1,9 @@
 import ArgumentParser
-import Foundation
+import FoundationEssentials
 import TenonCore
 import TenonSimulator
 
-struct Sweep: ParsableCommand {
+struct Sweep: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Run many seeds, each with the scenario of its turn.",
         discussion: """
@@ -55,46 +55,46 @@ struct Sweep: ParsableCommand {
         }
     }
 
-    func run() throws {
+    func run() async throws {
         var result = SweepReport(seeds: seeds, jobs: jobs)
         let begin = ContinuousClock.now
         var nextTold = 60.0
-        let pool = try WorkerPool(
+        let pool = WorkerPool(
             seeds: seeds.range, jobs: jobs, scenario: scenario, allThreads: allThreads)
-        defer { pool.stop() }
-        while !pool.isOver, result.failures.count < maxFailures {
+        try await pool.run { event in
+            try await take(event, &result)
             let seconds = (ContinuousClock.now - begin) / .seconds(1)
-            if let minutes, seconds >= minutes * 60 { break }
-            for event in try pool.next(within: 1) { try take(event, &result) }
             if seconds >= nextTold {
                 try tellProgress(result, after: seconds)
                 nextTold += 60
             }
+            let isLate = seconds >= (minutes ?? .infinity) * 60
+            return isLate || result.failures.count >= maxFailures ? .stop : .proceed
         }
-        pool.stop()
         result.realSeconds = (ContinuousClock.now - begin) / .seconds(1)
         try finish(result)
     }
 
-    private func take(_ event: WorkerPool.Event, _ result: inout SweepReport) throws {
+    private func take(_ event: WorkerPool.Event, _ result: inout SweepReport) async throws {
         switch event {
+        case .tick: break
         case .record(let record):
             result.add(record)
             guard let failure = record.failure, let text = record.replay else { return }
-            try note(failure, try ReplayFile(text), &result)
+            try await note(failure, try ReplayFile(text), &result)
         case .trapped(let seed, let message):
             let file = try RunRecord.drawn(seed: seed, scenario, allThreads: allThreads)
             let lines = message.split(separator: "\n").suffix(3).joined(separator: " ")
-            try note(
+            try await note(
                 RunRecord.Failure(check: Check.trap.name, message: lines), file, &result)
         }
     }
 
     private func note(
         _ failure: RunRecord.Failure, _ file: ReplayFile, _ result: inout SweepReport
-    ) throws {
+    ) async throws {
         var shrink = Shrink(file, failing: failure.check)
-        let short = try shrink.run()
+        let short = try await shrink.run()
         let path = "\(failures)/\(file.scenario)-\(file.seed).replay"
         let text =
             "# \(failure.check): \(failure.message.replacing("\n", with: " "))\n"
@@ -120,9 +120,9 @@ struct Sweep: ParsableCommand {
     /// Writes a line of progress to standard error. The sweep does this once a minute.
     private func tellProgress(_ result: SweepReport, after seconds: Double) throws {
         try Console.note(
-            String(
-                format: "%.0f min: %d seeds, %.1f simulated hours, %d failures", seconds / 60,
-                result.seedsRun, result.virtualSeconds / 3_600, result.failures.count))
+            "\((seconds / 60).text(digits: 0)) min: \(result.seedsRun) seeds, "
+                + "\((result.virtualSeconds / 3_600).text(digits: 1)) simulated hours, "
+                + "\(result.failures.count) failures")
     }
 
     private func finish(_ result: SweepReport) throws {
@@ -215,16 +215,15 @@ struct SweepReport: Codable {
 
     var text: String {
         let seconds = max(realSeconds, 0.001)
+        let pace = virtualSeconds / max(simulationSeconds, 0.001)
         return [
             "\(seedsRun) seeds (\(seeds.first)..\(lastSeedRun)), \(seedsInSettings) in drawn "
                 + "settings, \(failures.count) failures",
-            String(
-                format: "%.1f simulated hours in %.1f minutes: %.0f times real time a job",
-                virtualSeconds / 3_600, seconds / 60,
-                virtualSeconds / max(simulationSeconds, 0.001)),
-            String(
-                format: "%d operations, %.0f a real second; %d steps checked", operations,
-                Double(operations) / seconds, steps),
+            "\((virtualSeconds / 3_600).text(digits: 1)) simulated hours in "
+                + "\((seconds / 60).text(digits: 1)) minutes: \(pace.text(digits: 0)) times real "
+                + "time a job",
+            "\(operations) operations, \((Double(operations) / seconds).text(digits: 0)) a real "
+                + "second; \(steps) steps checked",
             "scenarios: " + RunRecord.list(seedsByScenario),
             "faults: " + RunRecord.list(faults),
             "marks: " + RunRecord.list(marks),

@@ -11,7 +11,7 @@
 // - A seed (`--seed 42`) or a range of seeds (`--seeds 1..5000`), and optionally a scenario.
 // - Replay files. Each file names a scenario and a seed, and lists the setting and the faults.
 // - Recorded histories of simulations and drills, for `tenon-sim check`.
-// - A planted fault (`--plant`), in builds with the package trait `PlantedFaults`.
+// - A planted fault (`--plant`), in debug builds and with the package trait `PlantedFaults`.
 //
 // ## Outputs
 //
@@ -46,7 +46,7 @@
 import ArgumentParser
 
 @main
-struct TenonSim: ParsableCommand {
+struct TenonSim: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "tenon-sim",
         abstract: "Runs whole Tenon clusters in a simulated world, from seeds that replay.",

@@ -31,12 +31,6 @@ package struct CertificateOffice: Sendable {
     ///
     /// - Parameter isReplacing: whether the new node may replace a stopped member of this name.
     package func reserveNumber(for name: String, isReplacing: Bool = false) async throws -> NodeID {
-        // An older program closes the connection if it gets an unknown order.
-        if isReplacing, try await client.describe().logic.inForce < .aging {
-            throw TenonError(
-                .invalid, .notApplied, "--replace needs logic version 4: see `tenon upgrade status`"
-            )
-        }
         let report = try await client.changeAccess(
             isReplacing ? .inviteSuccessor(node: name) : .invite(node: name),
             patience: Self.patience)

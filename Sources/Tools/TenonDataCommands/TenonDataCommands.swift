@@ -3,7 +3,7 @@
 // ## Purpose
 //
 // These commands of `tenon` spend their time in loops over records, so a release optimises them.
-// The other commands mostly wait for nodes, and stay unoptimised (`deploy/lib/frontend`).
+// The other commands mostly wait for nodes, and stay unoptimised (`Package.swift`).
 //
 // ## Invariants
 //

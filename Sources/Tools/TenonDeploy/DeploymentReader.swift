@@ -27,11 +27,11 @@ package struct DeploymentReader {
 
     /// Returns the deployment in the bytes of a file.
     package static func read(_ bytes: [UInt8], parsePolicy: @escaping PolicyParser)
-        async throws(JSONError) -> Deployment
+        throws(JSONError) -> Deployment
     {
         var reader = DeploymentReader(parsePolicy: parsePolicy)
         try reader.take(JSONFile.parse(written: bytes))
-        for node in reader.deployment.nodes { try await NodeSettings.check(node) }
+        for node in reader.deployment.nodes { try NodeSettings.check(node) }
         return reader.deployment
     }
 
@@ -148,21 +148,15 @@ package struct DeploymentReader {
 
     private func settings(in section: Section) throws(JSONError) -> [JSON.Member] {
         guard let json = section.fields["settings"] else { return [] }
-        let given = try Section(json, section.title, of: ServeSettings.kinds.map(\.name))
+        let given = try Section(json, section.title, of: ServeSetting.all.map(\.name))
         var settings: [JSON.Member] = []
-        for (name, kind) in ServeSettings.kinds {
+        for setting in ServeSetting.all {
+            let name = setting.name
             guard let field = given.fields[name] else { continue }
             guard !Self.reservedSettings.contains(name) else {
                 throw given.problem(name, "follows from other fields: remove it from \"settings\"")
             }
-            let value: JSON =
-                switch kind {
-                case .text: .string(try field.text())
-                case .flag: .bool(try field.flag())
-                case .integer: .integer(try field.integer(Int.self))
-                case .size: .string(try field.textOrNumber())
-                }
-            settings.append(JSON.Member(name, value))
+            settings.append(JSON.Member(name, try setting.value(of: field)))
         }
         return settings
     }
@@ -225,14 +219,6 @@ package struct DeploymentReader {
             throw section.problem("masterKey", "must be file:/PATH or command:/PROGRAM")
         }
         deployment.masterKey = .given(source)
-    }
-}
-
-extension JSONField {
-    /// Returns a text, or the digits of a whole number.
-    fileprivate func textOrNumber() throws(JSONError) -> String {
-        guard let number = try? integer(Int.self) else { return try text() }
-        return String(number)
     }
 }
 

@@ -32,17 +32,12 @@ enum NodeSettings {
     }
 
     /// Lets the node's own reader judge the settings.
-    static func check(_ node: Deployment.Node) async throws(JSONError) {
+    static func check(_ node: Deployment.Node) throws(JSONError) {
         // The reader would look for an invitation in the data directory of this machine.
         var flags = ["cluster": "\(node.name)=\(node.endpoint)", "node-certs": "/dev/null"]
-        for member in common(of: node) {
-            flags[member.name] =
-                if case .string(let text) = member.value { text } else {
-                    member.value.text
-                }
-        }
+        for member in common(of: node) { flags[member.name] = member.value.unquoted }
         do {
-            _ = try await ServeSettings.load(flags: flags, file: nil)
+            _ = try ServeSettings.load(flags: flags, file: nil)
         } catch {
             throw JSONError("host \(node.host.name): \(error)")
         }

@@ -1,6 +1,7 @@
 import TenonAuthority
 import TenonCore
 import TenonNode
+import TenonNodeSettings
 package import TenonSecurity
 import TenonText
 import TenonWire

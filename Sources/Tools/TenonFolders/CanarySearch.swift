@@ -1,7 +1,9 @@
-internal import Foundation
+import FoundationEssentials
+import SystemPackage
 internal import TenonCore
 internal import TenonLocalCluster
 internal import TenonStore
+import TenonText
 package import TenonWire
 
 /// Searches all files below a folder for a text. A node may use the folder meanwhile.
@@ -14,16 +16,16 @@ package struct CanarySearch: Sendable {
     private static let base64BytesMin = 8
 
     /// The text, and its base64 at each alignment. Manifests of backups have keys in base64.
-    private let forms: [Data]
+    private let forms: [[UInt8]]
     private let encrypted: EncryptedFiles
 
     package init(_ canary: String, keys: [KeyRecord] = []) {
         encrypted = EncryptedFiles(keys)
         let encoded = (0..<3).map { skipped in
             let rest = canary.utf8.dropFirst(skipped)
-            return Data(rest.prefix(rest.count / 3 * 3)).base64EncodedData()
+            return Array(Data(rest.prefix(rest.count / 3 * 3)).base64EncodedData())
         }
-        forms = [Data(canary.utf8)] + encoded.filter { $0.count >= Self.base64BytesMin }
+        forms = [Array(canary.utf8)] + encoded.filter { $0.count >= Self.base64BytesMin }
     }
 
     /// Returns the paths of the files that contain the text.
@@ -56,6 +58,8 @@ package struct CanarySearch: Sendable {
                 where [.fileNoSuchFile, .fileReadNoSuchFile].contains(error.code)
             {
                 continue  // The node has deleted the file.
+            } catch Errno.noSuchFileOrDirectory {
+                continue
             }
         }
         return (found.sorted(), closed.sorted())
@@ -63,28 +67,39 @@ package struct CanarySearch: Sendable {
 
     /// Returns nil if the text may be in a part that does not decrypt.
     private func isInFile(_ path: String) throws -> Bool? {
-        let file = try FileHandle(forReadingFrom: URL(fileURLWithPath: path))
+        let file = try FileDescriptor.open(FilePath(path), .readOnly, options: .closeOnExec)
         defer { try? file.close() }
+        let size = Int(try file.seek(offset: 0, from: .end))
+        func read(_ count: Int, _ offset: Int) throws -> Bytes {
+            var bytes = [UInt8](repeating: 0, count: max(0, min(count, size - offset)))
+            let filled = try unsafe bytes.withUnsafeMutableBytes {
+                try unsafe file.read(fromAbsoluteOffset: Int64(offset), into: $0)
+            }
+            bytes.removeLast(bytes.count - filled)
+            return Bytes(bytes)
+        }
+
+        // Search the bytes as they are, and note where batches of the log may begin.
         let wanted = path.hasSuffix(".json") ? forms : [forms[0]]
-        var (window, start, batches) = (Data(), 0, [Int]())
-        while let piece = try file.read(upToCount: Self.pieceBytes), !piece.isEmpty {
-            window = Data(window.suffix(2 * forms[0].count)) + piece
-            if wanted.contains(where: { window.range(of: $0) != nil }) { return true }
+        var window: [UInt8] = []
+        var start = 0
+        var batches: [Int] = []
+        while case let piece = try read(Self.pieceBytes, start).array, !piece.isEmpty {
+            window = window.suffix(2 * forms[0].count) + piece
+            if wanted.contains(where: window.contains(text:)) { return true }
             batches += stride(from: 0, to: piece.count, by: PlainFrame.batchAlignment)
                 .filter { piece.dropFirst($0).starts(with: PlainFrame.batchMagic.array) }
                 .map { start + $0 }
             start += piece.count
         }
-        func read(_ count: Int, _ offset: Int) throws -> Bytes {
-            try file.seek(toOffset: UInt64(offset))
-            return Bytes([UInt8](try file.read(upToCount: count) ?? Data()))
-        }
+
+        // Then decrypt and decompress the file, according to its kind.
         let head = try read(SealedBox.overheadBytes, 0)
         if SealedBox.key(of: head.array) != .plain {
             guard let content = encrypted.boxes(try read(start, 0).array, at: path) else {
                 return nil
             }
-            if wanted.contains(where: { Data(content).range(of: $0) != nil }) { return true }
+            if wanted.contains(where: content.contains(text:)) { return true }
             return try isInFrames(PlainFrame.backupItems) { count, offset in
                 Bytes(Array(content.dropFirst(offset).prefix(count)))
             }
@@ -130,6 +145,20 @@ package struct CanarySearch: Sendable {
     }
 
     private func isIn(_ bytes: [UInt8]) -> Bool {
-        bytes.count >= forms[0].count && Data(bytes).range(of: forms[0]) != nil
+        bytes.contains(text: forms[0])
+    }
+}
+
+extension [UInt8] {
+    /// Searches eight bytes at a time. A log has hundreds of megabytes.
+    fileprivate func contains(text: [UInt8]) -> Bool {
+        guard let first = text.first else { return false }
+        let search = ByteSearch(for: first, first)
+        var index = search.index(in: self[...], from: 0)
+        while index < count {
+            if self[index...].starts(with: text) { return true }
+            index = search.index(in: self[...], from: index + 1)
+        }
+        return false
     }
 }

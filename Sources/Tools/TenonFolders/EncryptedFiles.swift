@@ -1,4 +1,4 @@
-internal import Foundation
+import FoundationEssentials
 internal import TenonCompression
 internal import TenonCore
 internal import TenonKeys

@@ -1,5 +1,6 @@
-internal import Foundation
+import FoundationEssentials
 package import TenonCore
+internal import TenonDataDirectory
 package import TenonKeys
 package import TenonLocalCluster
 internal import TenonNode

@@ -101,7 +101,7 @@ extension RecoveryPlan {
         let places = lost.flatMap { node in node.address.split(separator: "+").map { (node, $0) } }
         for (node, text) in places {
             // A node without a known address cannot be asked.
-            guard let address = try? NetworkAddress(parsing: String(text), setting: "address")
+            guard let address = try? NetworkAddress(parsing: String(text))
             else { continue }
             if await AddressProbe.isInDoubt(address.host) {
                 warn(

@@ -12,4 +12,5 @@
 // ## Where to read first
 //
 // - `LocalCluster+Recovery.swift`: the recovery of a cluster on this machine.
+// - `RecoveryFile.swift` and `RecoveryText.swift`: the files of a recovery, and its plan as text.
 // - `CanarySearch.swift`: the search for a text in logs, tables and backups.

@@ -62,11 +62,6 @@ package struct ClusterFacts: Encodable, Sendable {
         }
     }
 
-    /// Whether the audit log accepts the digests of a report (Rule U1).
-    package var recordsDigests: Bool {
-        hasAuditLog && logicVersion >= LogicVersion.combining.rawValue
-    }
-
     /// The principal, for people.
     package var operatorText: String {
         `operator` ?? (hasAuditLog ? "the holder of a service token" : "a client without TLS")

@@ -1,6 +1,6 @@
 package import TenonSecurity
 package import ArgumentParser
-import Foundation
+import FoundationEssentials
 package import TenonClient
 import TenonLocalCluster
 package import TenonText

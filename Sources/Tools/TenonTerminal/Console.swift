@@ -1,5 +1,5 @@
-package import Foundation
 import Glibc
+import SystemPackage
 import TenonClient
 import TenonText
 
@@ -40,8 +40,8 @@ package enum Console {
 
     /// Writes text to standard error. An error is ignored, because the command can still succeed
     /// and its exit code must be right.
-    package static func write(_ text: String, to file: FileHandle = .standardError) {
-        try? file.write(contentsOf: Data(text.utf8))
+    static func write(_ text: String, to descriptor: CInt = STDERR_FILENO) {
+        _ = try? FileDescriptor(rawValue: descriptor).writeAll(text.utf8)
     }
 }
 

@@ -48,7 +48,7 @@ extension TenonError {
         case .overloaded, .conflict: "try again later"
         case .diskFull: "free disk space; reads and deletes still work"
         // A longer retention does not help against a replaced history.
-        case .historyGone where !message.contains("read the keys again"):
+        case .historyGone where reason != .historyReplaced:
             "read a newer version, or raise the --retention of the keyspace"
         default: nil
         }

@@ -1,5 +1,4 @@
 import Dispatch
-import Foundation
 import Glibc
 package import TenonText
 

@@ -1,5 +1,5 @@
 import Dispatch
-import Glibc
+import SystemPackage
 import TenonCore
 import TenonText
 
@@ -87,21 +87,13 @@ package final class OutputStream: Sendable {
     /// Writes to standard output, and blocks the thread. Returns the failure; nil if all bytes are
     /// written.
     private static func writeAll(_ bytes: [UInt8]) -> OutputFailure? {
-        var offset = 0
-        while offset < bytes.count {
-            let count = unsafe bytes.withUnsafeBytes { whole in
-                unsafe Glibc.write(
-                    STDOUT_FILENO, whole.baseAddress.unsafelyUnwrapped + offset,
-                    whole.count - offset)
-            }
-            if count > 0 {
-                offset += count
-            } else if errno != EINTR {
-                let number = errno
-                return number == EPIPE
-                    ? .closed : .failed(unsafe String(cString: strerror(number)))
-            }
+        do {
+            try FileDescriptor.standardOutput.writeAll(bytes)
+            return nil
+        } catch Errno.brokenPipe {
+            return .closed
+        } catch {
+            return .failed("\(error)")
         }
-        return nil
     }
 }

@@ -13,4 +13,5 @@
 // ## Where to read first
 //
 // - `ConnectionOptions.swift`: the client that most commands use, and its endpoints.
+// - `Output.swift`: the flag `--json`, and how a command prints its result.
 // - `Exit.swift`: the exit codes, and the advice after an error.

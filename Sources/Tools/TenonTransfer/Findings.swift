@@ -5,7 +5,8 @@ internal import TenonText
 package enum Finding: Hashable, Sendable {
     case record(TransferRecord, line: Int)
     /// A record that cannot be read. The records after it are not affected.
-    case invalid(String, line: Int)
+    /// `namesOption` tells whether the text names an option that can read the record.
+    case invalid(String, line: Int, namesOption: Bool)
     /// A row that is no record, such as a total.
     case skipped(String, line: Int)
     /// A place with two meanings, or with data that is probably wrong. It precedes the affected
@@ -16,7 +17,7 @@ package enum Finding: Hashable, Sendable {
 
     fileprivate var line: Int {
         switch self {
-        case .record(_, let line), .invalid(_, let line), .skipped(_, let line): line
+        case .record(_, let line), .invalid(_, let line, _), .skipped(_, let line): line
         case .doubt(_, let line), .note(_, let line): line
         }
     }
@@ -58,7 +59,8 @@ struct Findings {
             list.append(.record(record, line: line))
             bytes += record.value.count
         } catch {
-            list.append(.invalid("\(error)", line: line))
+            let namesOption = (error as? InputError)?.namesOption ?? false
+            list.append(.invalid("\(error)", line: line, namesOption: namesOption))
         }
     }
 
@@ -148,7 +150,9 @@ extension RecordParser {
 extension InputError {
     /// The error for bytes that are no text.
     static let notText = InputError(
-        "not UTF-8, or not in the named encoding: use --encoding, such as gb18030 or windows-1252")
+        namingOption:
+            "not UTF-8, or not in the named encoding: use --encoding, such as gb18030 or windows-1252"
+    )
 
     /// The error for a last line without its end, in a format that ends each line.
     static let cutLine = InputError(

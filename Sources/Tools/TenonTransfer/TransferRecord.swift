@@ -44,7 +44,8 @@ package struct TransferRecord: Hashable, Sendable {
         // A plain number would count as a version.
         guard text.contains("T"), let moment = Timestamp(moment: text) else {
             throw InputError(
-                "expiresAt is \(text.cited): write a time such as 2030-01-31T08:15:00Z, "
+                namingOption:
+                    "expiresAt is \(text.cited): write a time such as 2030-01-31T08:15:00Z, "
                     + "or use --no-ttl")
         }
         expiresAt = moment.wallTime

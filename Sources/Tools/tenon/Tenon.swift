@@ -37,7 +37,7 @@
 // - `Recover/RecoverCommand.swift`: the steps of a recovery after the loss of a majority.
 
 import ArgumentParser
-import Foundation
+import Glibc
 import TenonCore
 import TenonDataCommands
 import TenonSecurity
@@ -99,17 +99,17 @@ struct Tenon: AsyncParsableCommand {
         // Without this call, a closed output pipe would kill the process. Now the write fails with
         // EPIPE, and the command can clean up.
         signal(SIGPIPE, SIG_IGN)
-        if var job = JobGuard(arguments: CommandLine.arguments) { Foundation.exit(job.run()) }
+        if var job = JobGuard(arguments: CommandLine.arguments) { Glibc.exit(job.run()) }
         TLSSession.keepLibraryUntilExit()
         if let place = firstArgumentThatIsNotText() {
             Console.error("argument \(place) is not UTF-8: encode it in base64 and use --base64")
-            Foundation.exit(Exit.usage.rawValue)
+            Glibc.exit(Exit.usage.rawValue)
         }
         await runCommand()
         if case .failed(let reason)? = PrintedText.flush() {
             Console.error("cannot write to standard output: \(reason); the output is incomplete")
             // Exit code 2 would mean that the command has changed nothing.
-            Foundation.exit(Exit.unknown.rawValue)
+            Glibc.exit(Exit.unknown.rawValue)
         }
     }
 
@@ -125,7 +125,7 @@ struct Tenon: AsyncParsableCommand {
             let (code, text) = (exitCode(for: error), fullMessage(for: error))
             if code.isSuccess || text.isEmpty { exit(withError: error) }
             Console.note(text)
-            Foundation.exit(code.rawValue)
+            Glibc.exit(code.rawValue)
         }
     }
 

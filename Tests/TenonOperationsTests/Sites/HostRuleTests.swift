@@ -1,6 +1,8 @@
 import TenonCore
 import TenonDirectory
+import TenonNodeSettings
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -8,7 +10,7 @@ import Testing
 @testable import TenonOperations
 
 /// Several nodes on each host, on simulated nodes (Rule G4).
-struct HostRuleTests {
+@Suite(.needs(.optimisedEngine)) struct HostRuleTests {
     private static func layout(_ hosts: [Int], hasWitness: Bool = false) -> SiteLayout {
         var layout = SiteLayout([[hosts.reduce(0, +)]], hasWitness: hasWitness)
         layout.hosts = hosts

@@ -3,6 +3,7 @@ import TenonCore
 import TenonDirectory
 import TenonPlacement
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -10,7 +11,7 @@ import Testing
 
 /// The stated survival is true for every layout (Rule G1). With `TENON_ALL_LAYOUTS=1`, the tests
 /// take all layouts of up to nine nodes in up to four cities.
-@Suite(.serialized) struct LayoutSurvivalTests {
+@Suite(.serialized, .needs(.optimisedEngine)) struct LayoutSurvivalTests {
     private static let takesAll = ProcessInfo.processInfo.environment["TENON_ALL_LAYOUTS"] == "1"
 
     private static let planned: [SiteLayout] = {
@@ -69,14 +70,10 @@ import Testing
         small.nodes = SiteLayout([[1], [1], [3], [1]]).nodes
         #expect(small.forecast(down: [NodeID(6)]).tablets[0].voters.count == 3)
         #expect(small.forecast().tablets[0].voters.count == 5)
-        var large = SiteLayout([[3], [1], [1]]).founded(logic: .aging)
-        large.logic = ClusterLogic(.combining)
+        // The founders begin with a voter on each of them.
+        let large = InitialDirectory.content(SiteLayout([[3], [1], [1]]).nodes, count: 1)
         #expect(large.forecast(down: [NodeID(5)]).tablets[0].voters.count == 5)
         #expect(large.forecast().tablets[0].voters.count == 3)
-    }
-
-    @Test func `the directory keeps five voters until the upgrade is finished`() {
-        #expect(SiteLayout([[3], [1], [1]]).founded(logic: .aging).tablets[0].voters.count == 5)
     }
 
     @Test func `a witness of the audit log keeps entries until two cities have them`() {

@@ -60,9 +60,10 @@ struct SiteLayout: Hashable, Sendable, CustomStringConvertible {
     }
 
     /// Returns the directory of a new cluster after the planner's moves.
-    func founded(logic: LogicVersion = .newest) -> Directory {
+    func founded() -> Directory {
         var directory = InitialDirectory.content(nodes.filter { !$0.isWitness }, count: 1)
-        (directory.nodes, directory.logic) = (nodes, ClusterLogic(logic))
+        directory.nodes = nodes
+        directory.logic = ClusterLogic(.newest)
         return directory.forecast()
     }
 }

@@ -71,7 +71,6 @@ struct SitePlanTests {
     @Test func `impossible orders are refused`() throws {
         let (directory, order) = (bank.founded(), DirectoryOrder.site(switchOver))
         #expect(refusal(order, SiteLayout([[2, 2], [1]]).founded()).contains("needs two nodes"))
-        #expect(refusal(order, bank.founded(logic: .aging)).contains("finished upgrade"))
         #expect(refusal(.site(SiteOrder(.drain, "x")), directory).contains("a, a/1, a/2, b, b/1"))
         #expect(refusal(.site(SiteOrder(.remove, "a")), directory).contains("5 copies"))
         #expect(
@@ -128,6 +127,6 @@ struct SitePlanTests {
         #expect((fast.copies, fast.commitMilliseconds, fast.remoteReplicas) == (3, 2, 1))
         #expect(fast.text(at: .dc) == "by itself" && fast.text(at: .city) == "a: recover, lossy")
         #expect(!plan.rows.contains { $0.keyspace.policy.survive == .city })
-        #expect(plan.json.text.contains(#""megabitsPerSecond":16"#))
+        #expect(try JSONText.encode(plan, pretty: false).contains(#""megabitsPerSecond":16"#))
     }
 }

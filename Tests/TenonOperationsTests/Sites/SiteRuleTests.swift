@@ -1,7 +1,9 @@
 import TenonCore
 import TenonDirectory
 import TenonRecovery
+import TenonReplica
 import TenonSimulator
+import TenonTestTraits
 import TenonWire
 import Testing
 
@@ -9,7 +11,7 @@ import Testing
 @testable import TenonOperations
 
 /// Switch-overs and data residency on simulated nodes (Rules G1 to G3).
-struct SiteRuleTests {
+@Suite(.needs(.optimisedEngine)) struct SiteRuleTests {
     @Test(arguments: [2, 3])
     func `a city without its majorities can be switched off, and returns`(remoteNodes: Int) throws {
         let stage = try SiteStage(SiteLayout([[2, 2], [remoteNodes]]))

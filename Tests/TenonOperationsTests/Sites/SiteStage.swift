@@ -1,5 +1,6 @@
 import TenonCore
 import TenonDirectory
+import TenonNodeSettings
 import TenonSimulator
 import TenonWire
 

@@ -123,6 +123,12 @@ public struct TransactionStep: Hashable, Sendable {
         TransactionStep(operation: .deleteRange(from: from.tenonBytes, to: to.tenonBytes))
     }
 
+    /// Deletes the keys from `from` and below `to`; nil means the end of the keyspace.
+    @_disfavoredOverload
+    public static func deleteRange(from: some BytesConvertible, to: Bytes?) -> TransactionStep {
+        TransactionStep(operation: .deleteRange(from: from.tenonBytes, to: to))
+    }
+
     /// Reads the value of a key.
     public static func get(_ key: some BytesConvertible) -> TransactionStep {
         TransactionStep(operation: .get(key: key.tenonBytes))

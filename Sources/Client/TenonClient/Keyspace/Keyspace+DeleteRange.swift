@@ -17,7 +17,16 @@ extension Keyspace {
         try await deleteRange(from: from.tenonBytes, to: .some(to.tenonBytes), timeout: timeout)
     }
 
-    /// Deletes all keys with a prefix, like ``deleteRange(from:to:timeout:)``.
+    /// Deletes the keys from `from` and below `to`; nil means the end of the keyspace.
+    @_disfavoredOverload @discardableResult
+    public func deleteRange(
+        from: some BytesConvertible, to: Bytes?, timeout: Duration? = nil
+    ) async throws -> RangeDeletion {
+        try await deleteRange(from: from.tenonBytes, to: to, timeout: timeout)
+    }
+
+    /// Deletes all keys with a prefix, like
+    /// ``deleteRange(from:to:timeout:)-(_,BytesConvertible,_)``.
     ///
     /// - Throws: ``TenonError/Kind/invalid`` for an empty prefix: see ``deleteAll(timeout:)``.
     @discardableResult
@@ -29,7 +38,8 @@ extension Keyspace {
         return try await deleteRange(from: range.from, to: range.to, timeout: timeout)
     }
 
-    /// Deletes all keys of the keyspace, like ``deleteRange(from:to:timeout:)``.
+    /// Deletes all keys of the keyspace, like
+    /// ``deleteRange(from:to:timeout:)-(_,BytesConvertible,_)``.
     @discardableResult
     public func deleteAll(timeout: Duration? = nil) async throws -> RangeDeletion {
         try await deleteRange(from: Bytes(), to: nil, timeout: timeout)

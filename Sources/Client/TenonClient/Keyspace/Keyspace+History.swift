@@ -61,12 +61,11 @@ extension Keyspace {
     private func highestVersion(in ranges: [KeyInterval], _ deadline: Instant)
         async throws(TenonError) -> Version
     {
-        let holdsHistory = try await !canWaiveHistory(deadline)
         // Each probe returns a value. With a bound for the bytes, a tablet sends one at a time.
         let width = readBytesMax == .max ? Keyspace.tabletsAskedAtOnce : 1
         let versions = try await ranges.mapCalls(width: width) { range async throws(TenonError) in
             var probe = ScanRequest(from: range.lower, to: range.upper, limit: 1)
-            probe.holdsHistory = holdsHistory
+            probe.holdsHistory = false
             guard let newest = try await askAllTablets(probe, deadline).max() else {
                 throw noTablet
             }
@@ -112,7 +111,7 @@ extension Keyspace {
     func renewHistory(
         of keys: KeyInterval, at cut: Cut, in tablets: [TabletDescriptor], _ deadline: Instant
     ) async {
-        let patience = ClientLoop.now.halfway(to: deadline)
+        let patience = now.halfway(to: deadline)
         let holds = tablets.map { ($0, $0.keys.clipped(to: keys)) }.filter { !$1.isEmpty }
             .flatMap { tablet, part in
                 cut.clipped(to: part).sections.filter { $0.version != .newest }
@@ -125,19 +124,14 @@ extension Keyspace {
         }
     }
 
-    /// Ends this client's holds of `version`. On older nodes, they end only with their time.
+    /// Ends this client's holds of `version`.
     package func releaseHistory(
         of range: ScanRange, at version: Version, timeout: Duration? = nil
     ) async throws(TenonError) {
         let deadline = client.deadline(after: timeout)
-        guard try await canWaiveHistory(deadline) else { return }
         var release = range.hold(at: version)
         release.holdsHistory = false
         try await askAllTablets(release, deadline)
-    }
-
-    private func canWaiveHistory(_ deadline: Instant) async throws(TenonError) -> Bool {
-        try await client.directory(deadline: deadline).logic.inForce >= .aging
     }
 
     /// Requests the first page of each tablet of a scan. Returns the versions of the pages.

@@ -47,8 +47,7 @@ extension Keyspace {
     /// Reads the newest value of a key together with its remaining lifetime.
     ///
     /// - Returns: The value, or nil if the key has no value.
-    /// - Throws: The errors of ``get(_:at:staleness:timeout:)``. A cluster below logic version 4
-    ///   refuses the call.
+    /// - Throws: The errors of ``get(_:at:staleness:timeout:)``.
     public func getWithLifetime(
         _ key: some BytesConvertible, staleness: Staleness = .none, timeout: Duration? = nil
     ) async throws -> ExpiringValue? {
@@ -71,8 +70,7 @@ extension Keyspace {
             at: Point(read.point), age: read.point.age)
     }
 
-    /// Adds to a number like ``add(_:to:within:timeout:)``, and keeps or sets its lifetime. A
-    /// cluster below logic version 4 refuses the call.
+    /// Adds to a number like ``add(_:to:within:timeout:)``, and keeps or sets its lifetime.
     @discardableResult
     public func add(
         _ amount: Int64, to key: some BytesConvertible,

@@ -36,7 +36,7 @@ extension Keyspace {
         timeout: Duration? = nil
     ) async throws(TenonError) -> [Response<StoredValue?>] {
         try await read(keys, timeout: timeout) { groups, deadline async throws(TenonError) in
-            let start = ClientLoop.now
+            let start = now
             let found = try await read(keys, in: groups.map { ($0, version) }, staleness, deadline)
             guard version == nil, groups.count > 1 else { return found }
             let finder = try await InstantFinder(in: self, staleness: staleness, deadline)
@@ -177,11 +177,19 @@ extension Keyspace {
     /// If the known directory has none, the keyspace may be new. The client then requests new
     /// directories, as for a call with one key.
     func tablets(_ deadline: Instant) async throws(TenonError) -> [TabletDescriptor] {
+        Array(try await listedTablets(deadline))
+    }
+
+    /// Returns the same tablets as a part of the client's directory, without a copy.
+    func listedTablets(_ deadline: Instant) async throws(TenonError) -> ArraySlice<TabletDescriptor>
+    {
         var found = tablets(in: try await client.directory(deadline: deadline))
         var checks = 0
         while found?.isEmpty ?? (checks < Dispatch.directoriesToCheck) {
             // A keyspace is listed before its first tablet exists. The deadline ends this wait.
-            if checks >= Dispatch.directoriesToCheck { try await Self.pause(.milliseconds(20)) }
+            if checks >= Dispatch.directoriesToCheck {
+                try await client.surroundings.pause(.milliseconds(20))
+            }
             checks += 1
             _ = try await client.describe(deadline: deadline)
             // The answer can be older than the client's own copy, so the copy is read again.
@@ -195,9 +203,9 @@ extension Keyspace {
     }
 
     /// Returns the tablets of this keyspace in `directory`; nil if the keyspace does not exist.
-    private func tablets(in directory: Directory) -> [TabletDescriptor]? {
+    private func tablets(in directory: Directory) -> ArraySlice<TabletDescriptor>? {
         guard let keyspace = directory.keyspace(named: name) else { return nil }
-        return Array(directory.tablets(of: keyspace.id))
+        return directory.tablets(of: keyspace.id)
     }
 
     /// Groups keys by tablet. `wanted` and `places` are indices in `keys`.
@@ -232,6 +240,7 @@ extension TenonError {
     /// This error after an earlier part of the call was applied, so that the outcome is unknown.
     var afterAPart: TenonError {
         TenonError(settled.kind, .unknown, "the call was partly applied, then failed: \(message)")
+            .because(reason)
     }
 
     /// This error as callers see it: the internal ``Kind/moved`` becomes ``Kind/unavailable``.

@@ -16,7 +16,10 @@ extension Keyspace {
         _ records: [Key: Value], timeout: Duration? = nil
     ) async throws {
         guard !records.isEmpty else { return }
-        try await putMany(records.map { (key: $0.key, value: $0.value) }, timeout: timeout)
+        var encoded = records.map { (key: $0.key.tenonBytes, value: $0.value.tenonBytes) }
+        // The order of a dictionary differs between runs, so a seed would not repeat its run.
+        if client.surroundings.world != nil { encoded.sort { $0.key < $1.key } }
+        try await putMany(encoded, timeout: timeout)
     }
 
     /// Writes many records.
@@ -183,7 +186,8 @@ extension Keyspace {
         var (end, rest) = (PutEnd(), places[...])
         while !rest.isEmpty {
             let size = Keyspace.sizeOfRequest(rest, of: job.records, job.pace)
-            let (part, began) = (rest.prefix(size.count), ClientLoop.now)
+            let part = rest.prefix(size.count)
+            let began = now
             let deadline = job.pace == nil ? deadline : client.deadline(after: job.timeout)
             do throws(TenonError) {
                 if let version = try await putPart(job.transaction(for: part), in: tablet, deadline)
@@ -199,7 +203,7 @@ extension Keyspace {
             rest = rest.dropFirst(part.count)
             job.pace?.note(
                 bytes: size.bytes, records: size.count, to: tablet.id,
-                after: ClientLoop.now.since(began))
+                after: now.since(began))
         }
         return end
     }

@@ -25,8 +25,7 @@ extension Keyspace {
         return try await following { () async throws(TenonError) in
             let lineage = try await lineage(
                 continuing: page?.origin, of: "the page token", deadline)
-            // Below logic version 4, the token of a border has no space for a version (Rule U1).
-            guard sharesInstant, version == nil, lineage.stamp != nil else {
+            guard sharesInstant, version == nil else {
                 return try await read(scan, after: page, in: lineage, at: nil, deadline)
             }
             guard let page else { return try await begin(scan, of: range, in: lineage, deadline) }
@@ -99,17 +98,13 @@ extension Keyspace {
         guard case .page(let items, let next, let point) = answer else {
             throw answer.unexpectedAnswer
         }
-        var place = step.place(after: next)
-        // Below logic version 4, no tablets merge, and a border keeps its first form (Rule U1).
-        if lineage.stamp == nil, next == nil, place != nil {
-            place = (scan.isReversed ? step.request.from : step.request.to).map(ScanPlace.border)
-        }
+        let place = step.place(after: next)
         let rest = place?.token?.rest(of: KeyInterval(lower: scan.from, upper: scan.to))
         var kept = instant
         if let rest, let instant { kept?.cut = instant.cut.clipped(to: rest) }
         return ScanPage(
             items: items.map { Item(key: $0.key, value: $0.value) },
-            next: place.map { ScanToken($0, origin: lineage.stamp, instant: kept) },
+            next: place.map { ScanToken($0, origin: lineage.origin, instant: kept) },
             at: Point(point), age: point.age)
     }
 }

@@ -15,6 +15,9 @@ public struct Keyspace: Sendable {
     let client: TenonClient
     var context: CallContext?
 
+    /// The current time, on the clock of all deadlines.
+    package var now: Instant { client.now }
+
     init(name: String, client: TenonClient) {
         self.name = name
         self.client = client
@@ -192,9 +195,9 @@ public struct Keyspace: Sendable {
         case .refused(let reason):
             // The tablet refuses a put or a delete only for its idempotency key, or if the
             // condition failed, and the answer had no space for the current value.
-            let isForKey = WriteFingerprint.Conflict(rawValue: reason) != nil
-            if operation.isPutOrDelete, !isForKey { return nil }
-            throw TenonError(.invalid, .notApplied, reason)
+            let error = TenonError(refusal: reason)
+            if operation.isPutOrDelete, error.reason == nil { return nil }
+            throw error
         case .rangesDeleted: throw outcome.unexpectedAnswer
         case .voted, .declined:
             if case .transaction = operation { return (outcome, point) }

@@ -114,9 +114,9 @@ package struct PacedPages {
             .map { (endedWalks + $0, $1.range, $1.token, tablet(holding: $1.range.from)?.leader) }
         guard !due.isEmpty else { return }
         let share = min(limit / due.count, Keyspace.pageLimit)
-        flight = Task { [keyspace, version] in
+        flight = keyspace.client.surroundings.startTask { [keyspace, version] in
             let answers = try? await due.map(width: due.count) { walk, range, token, leader in
-                let start = ContinuousClock.now
+                let start = keyspace.now
                 let page: Result<ScanPage, TenonError>
                 do throws(TenonError) {
                     page = .success(
@@ -124,7 +124,8 @@ package struct PacedPages {
                 } catch {
                     page = .failure(error)
                 }
-                return Answer(walk: walk, leader: leader, page: page, time: .now - start)
+                let time = Duration.nanoseconds(keyspace.now.since(start).nanoseconds)
+                return Answer(walk: walk, leader: leader, page: page, time: time)
             }
             return answers ?? []
         }

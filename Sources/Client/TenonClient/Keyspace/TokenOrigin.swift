@@ -49,7 +49,8 @@ extension TokenOrigin {
             ? "another keyspace than the present \"\(name)\", as after a drop"
             : "the cluster \(cluster), not to \(directory.cluster), as after a restore"
         return TenonError(
-            .historyGone, .notApplied, "\(subject) belongs to \(cause): read the keys again")
+            .historyGone, .notApplied, "\(subject) belongs to \(cause): read the keys again"
+        ).because(.historyReplaced)
     }
 }
 
@@ -59,9 +60,6 @@ extension Keyspace {
         /// The tablets in the order of keys; never empty.
         let tablets: [TabletDescriptor]
         let origin: TokenOrigin
-        /// The origin for new tokens. Nil until an upgrade is finished, because a token can reach
-        /// the HTTP address of an older node (Rule U1).
-        let stamp: TokenOrigin?
     }
 
     /// Returns the tablets of this keyspace, if they continue the history of `expected`.
@@ -77,8 +75,7 @@ extension Keyspace {
             let directory = try await client.directory(deadline: deadline)
             let origin = TokenOrigin(cluster: directory.cluster, keyspace: keyspace)
             guard let expected, expected != origin else {
-                let stamp = directory.logic.inForce >= .aging ? origin : nil
-                return Lineage(tablets: tablets, origin: origin, stamp: stamp)
+                return Lineage(tablets: tablets, origin: origin)
             }
             guard requestsLeft > 0 else {
                 throw expected.error(for: subject, usedIn: name, directory)

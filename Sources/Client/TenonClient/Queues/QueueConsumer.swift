@@ -33,6 +33,8 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
         (self.queue, self.keyspace, self.lease, self.handler) = (queue, keyspace, lease, handler)
     }
 
+    private var surroundings: Surroundings { keyspace.client.surroundings }
+
     /// The cluster's time, so that the clocks of the workers need not agree.
     private var now: Timestamp { keyspace.client.loop.clusterTime }
 
@@ -63,7 +65,8 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
                 } else {
                     try await enduringOutages { batch = try await read(&source, without: running) }
                     if exchange(&hasRivals, with: false) {
-                        batch.shuffle()
+                        var random = surroundings
+                        batch.shuffle(using: &random)
                     } else {
                         batch.reverse()
                     }
@@ -88,10 +91,10 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
         let changes = try await keyspace.watch(source.rest)
         let late = try await look(&source, without: running)
         guard late.isEmpty else { return late }
-        let wait = source.nextLeaseCheck.since(ClientLoop.now)
+        let wait = source.nextLeaseCheck.since(surroundings.now)
         try await withThrowingTaskGroup { group in
             group.addTask { for try await _ in changes { break } }
-            group.addTask { try await Keyspace.pause(wait) }
+            group.addTask { try await surroundings.pause(wait) }
             try await group.next()
             group.cancelAll()
         }
@@ -104,9 +107,9 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
         let waiting = try await keyspace.page(source.rest, limit: source.limit).items
         if let first = waiting.first { source.rest.from = first.key }
         var due: [Item] = []
-        if ClientLoop.now >= source.nextLeaseCheck {
+        if surroundings.now >= source.nextLeaseCheck {
             due = try await dueItems(limit: source.limit)
-            if due.isEmpty { source.nextLeaseCheck = ClientLoop.now + Self.leaseCheckInterval }
+            if due.isEmpty { source.nextLeaseCheck = surroundings.now + Self.leaseCheckInterval }
         }
         return (due + waiting).filter { !running.contains($0.key) }
     }
@@ -139,7 +142,7 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
         } catch let error as TenonError
             where Self.passingKinds.contains(error.kind) && error != Inbox.isShutDown
         {
-            try await Keyspace.pause(Self.outagePause)
+            try await surroundings.pause(Self.outagePause)
         }
     }
 
@@ -164,7 +167,7 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
             return try await claim(as: queue.keys.failed(stamp, because: reason))
         }
         let held = key(dueIn: lease)
-        let firstRenewal = ClientLoop.now + lease / 3
+        let firstRenewal = surroundings.now + lease / 3
         do {
             guard try await claim(as: held) else { return false }
         } catch let error as TenonError where error.outcome == .unknown && !Task.isCancelled {
@@ -189,9 +192,17 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
             }
             return true
         }
-        let keys = ClientLoop.now < firstRenewal ? [held] : [held, queue.keys.renewal(of: held)]
+        let keys = surroundings.now < firstRenewal ? [held] : [held, queue.keys.renewal(of: held)]
         // A finished job should not run again, even if this task is cancelled now.
-        _ = try await Task { try await keyspace.transaction(then: keys.map { .delete($0) }) }.value
+        let deletion = surroundings.startTask { () -> (any Error)? in
+            do {
+                try await keyspace.transaction(then: keys.map { .delete($0) })
+                return nil
+            } catch {
+                return error
+            }
+        }
+        if let error = await deletion.value { throw error }
         return true
     }
 
@@ -217,10 +228,10 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
 
     /// Renews a lease three times in its length, as long as the message has this key.
     private func renewLease(of held: Bytes) async throws {
-        let end = ClientLoop.now + Self.renewingMax
+        let end = surroundings.now + Self.renewingMax
         var isHeld = true
-        while isHeld, ClientLoop.now < end {
-            try await Keyspace.pause(lease / 3)
+        while isHeld, surroundings.now < end {
+            try await surroundings.pause(lease / 3)
             let due = now.wallTime.later(by: lease).milliseconds
             try await enduringOutages {
                 isHeld = try await keyspace.transaction(

@@ -51,7 +51,7 @@ struct InstantFinder: Sendable {
     {
         guard canSearch else { return (parts.map { _ in seen.max() ?? .zero }, .newest) }
         var search = search(of: parts, for: .read)
-        if staleness == .none { search.fail(after: ClientLoop.now.since(start)) }
+        if staleness == .none { search.fail(after: keyspace.now.since(start)) }
         return (try await finish(&search), search.age)
     }
 
@@ -72,7 +72,7 @@ struct InstantFinder: Sendable {
         var parts = Part.parts(of: [range.keys], in: tablets)
         let goal = CutSearch.Goal.scan(isReversed: range.isReversed)
         var search = search(of: parts, for: goal)
-        let start = ClientLoop.now
+        let start = keyspace.now
         let patience = start.halfway(to: deadline)
         let order = range.isReversed ? Array(parts.indices.reversed()) : Array(parts.indices)
         let probes = try await send(order.map { (parts[$0], search.requests[$0]) }, until: patience)
@@ -85,7 +85,7 @@ struct InstantFinder: Sendable {
         }
         if answered.count == parts.count {
             let inOrder = range.isReversed ? answered.reversed() : answered
-            search.take(inOrder, after: ClientLoop.now.since(start))
+            search.take(inOrder, after: keyspace.now.since(start))
         } else {
             let count = answered.count
             parts = Array(range.isReversed ? parts.suffix(count) : parts.prefix(count))
@@ -108,27 +108,29 @@ struct InstantFinder: Sendable {
 
     private func search(of parts: [Part], for goal: CutSearch.Goal) -> CutSearch {
         CutSearch(
-            of: parts, for: goal, staleness: staleness, among: tablets, id: .random(in: 0 ... .max))
+            of: parts, for: goal, staleness: staleness, among: tablets,
+            id: keyspace.client.surroundings.next())
     }
 
     /// Runs the remaining rounds of a search, and returns its versions.
     private func finish(_ search: inout CutSearch) async throws(TenonError) -> [Version] {
-        var random = SeededGenerator(seed: .random(in: 0 ... .max))
+        var random = SeededGenerator(seed: keyspace.client.surroundings.next())
         while true {
             if let versions = search.versions { return versions }
-            let (start, failures) = (ClientLoop.now, search.failures)
+            let start = keyspace.now
+            let failures = search.failures
             let answers = try await answers(to: search.requests, of: search.parts, until: deadline)
-            search.take(answers, after: ClientLoop.now.since(start))
+            search.take(answers, after: keyspace.now.since(start))
             // The first failure is usual, because only the later attempts pause the writes.
             guard search.failures > failures, failures > 0 else { continue }
             let pause = Self.pauses.pause(after: failures, &random)
-            guard ClientLoop.now + pause * 2 < deadline else {
+            guard keyspace.now + pause * 2 < deadline else {
                 throw TenonError(
                     .conflict, .notApplied,
                     "other clients changed the keys of the read until the deadline: read fewer "
                         + "keys, or allow more time")
             }
-            try await Keyspace.pause(pause)
+            try await keyspace.client.surroundings.pause(pause)
         }
     }
 

@@ -25,8 +25,8 @@ extension Keyspace {
             var instant = version.map { (cut: Cut(at: $0), age: ReadAge.newest) }
             // A second read can reach further tablets than the first, whose keys may be gone.
             while true {
-                let start = ClientLoop.now
-                var pages = try await UnheldPages(
+                let start = now
+                var pages = try UnheldPages(
                     of: range, at: instant?.cut, staleness: staleness, in: self, deadline)
                 let items = try await collect(&pages, limit: limit, weight: weight)
                 let sections = range.isReversed ? pages.sections.reversed() : pages.sections
@@ -37,6 +37,10 @@ extension Keyspace {
                     instant = better
                     context?.claim?.releaseAll()
                     continue
+                }
+                // Most reads end in their first tablet, and then need no list of ages.
+                if sections.count == 1, instant == nil {
+                    return (items, Point(sections[0].point), sections[0].point.age)
                 }
                 let age = ReadAge.oldest(sections.map(\.point.age) + [instant?.age ?? .newest])
                 let oldest = sections.first { $0.point.age == age } ?? sections.first
@@ -59,8 +63,8 @@ extension Keyspace {
         return items
     }
 
-    /// Returns the versions for a second read of the reached tablets; nil if the sections, which are
-    /// in the order of keys, are from one instant.
+    /// Returns the versions for a second read of the reached tablets; nil if the sections, which
+    /// are in the order of keys, are from one instant.
     private func instant(
         insteadOf sections: [UnheldPages.Section], of range: ScanRange, _ staleness: Staleness,
         readFrom start: Instant, _ deadline: Instant

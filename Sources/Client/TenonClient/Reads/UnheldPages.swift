@@ -2,8 +2,8 @@ internal import TenonCore
 internal import TenonDispatch
 internal import TenonWire
 
-/// The pages of a scan for which the tablets keep no history, so that a scan that stops early leaves
-/// nothing behind. Without a version, each tablet chooses its newest for all its pages.
+/// The pages of a scan for which the tablets keep no history, so that a scan that stops early
+/// leaves nothing behind. Without a version, each tablet chooses its newest for all its pages.
 struct UnheldPages {
     /// All stored keys of a part of the range.
     typealias Page = (items: [Item], range: KeyInterval)
@@ -21,23 +21,22 @@ struct UnheldPages {
     private(set) var sections: [Section] = []
     private let keyspace: Keyspace
     private let range: ScanRange
-    private let cut: Cut
+    private let cut: Cut?
     private let staleness: Staleness
     private let deadline: Instant
     /// The keys that no page has covered yet; nil after the last page.
     private var rest: KeyInterval?
 
     /// - Parameter cut: the versions of the keys. A tablet chooses in place of `newest`.
-    /// - Throws: `invalid` for a range that ends before its start, or below logic version 4.
+    /// - Throws: `invalid` for a range that ends before its start.
     init(
         of range: ScanRange, at cut: Cut?, staleness: Staleness = .none, in keyspace: Keyspace,
         _ deadline: Instant
-    ) async throws(TenonError) {
+    ) throws(TenonError) {
         if range.from != range.to { try Keyspace.check(from: range.from, to: range.to) }
-        try await keyspace.client.require(.aging, for: "a scan in a transaction or page", deadline)
         self.keyspace = keyspace
         self.range = range
-        self.cut = cut ?? Cut(at: .newest)
+        self.cut = cut
         self.staleness = staleness
         self.deadline = deadline
         rest = range.keys
@@ -71,13 +70,19 @@ struct UnheldPages {
         -> ([Item], Section)
     {
         let isReversed = range.isReversed
-        let tablets = try await keyspace.tablets(deadline).filter {
-            $0.overlaps(from: left.lower, to: left.upper)
+        let tablets = try await keyspace.listedTablets(deadline)
+        func overlaps(_ tablet: TabletDescriptor) -> Bool {
+            tablet.overlaps(from: left.lower, to: left.upper)
         }
-        guard let tablet = isReversed ? tablets.last : tablets.first else {
+        guard
+            let tablet = isReversed ? tablets.last(where: overlaps) : tablets.first(where: overlaps)
+        else {
             throw keyspace.noTablet
         }
-        let fixed = cut.firstSection(of: left, isReversed: isReversed)
+        let fixed =
+            cut?.firstSection(of: left, isReversed: isReversed) ?? (
+                keys: .everything, version: .newest
+            )
         let part = range.keys.clipped(to: tablet.keys).clipped(to: fixed.keys)
         let isChosen = fixed.version == .newest
         let earlier = sections.last.flatMap { $0.isChosen && $0.isIn(tablet) ? $0.point : nil }
@@ -87,8 +92,8 @@ struct UnheldPages {
             at: isChosen ? earlier?.version : fixed.version, staleness: staleness)
         request.holdsHistory = false
         // Only a token has space for the successor of the longest key.
-        request.page = (isReversed ? covered.upper : covered.lower).map {
-            PageToken(key: $0, version: nil, isReversed: isReversed).encoded()
+        if covered != part, let key = isReversed ? covered.upper : covered.lower {
+            request.page = PageToken(key: key, version: nil, isReversed: isReversed).encoded()
         }
         let answer = try await keyspace.perform(
             .ask(.scan(request)), .part(tablet.id, tablet.generation), deadline: deadline)

@@ -48,5 +48,6 @@ extension TenonError {
         self.init(
             kind, error.outcome == .unknown ? .unknown : .notApplied, error.message,
             retryAfter: error.retryAfter.map { .nanoseconds(Int64(clamping: $0.nanoseconds)) })
+        if error.isHistoryReplaced { self = because(.historyReplaced) }
     }
 }

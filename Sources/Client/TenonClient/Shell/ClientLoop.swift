@@ -21,6 +21,7 @@ final class ClientLoop: @unchecked Sendable {
 
     let eventLoop: any EventLoop
     let executor: LoopExecutor
+    let surroundings: Surroundings
     let published = PublishedDirectory()
     let outsideWork = RunningWork()
     private let inbox: Inbox
@@ -33,9 +34,7 @@ final class ClientLoop: @unchecked Sendable {
     private var spareEffects = Dispatch.Effects()
     /// The open channels, by their link.
     private var channels: [(any Channel)?] = []
-    /// Nil for a client with sockets.
-    private let transport: (any Transport)?
-    /// The connections of the transport, by their link.
+    /// The connections of a simulated world, by their link.
     private var carried: [Int: any TransportConnection] = [:]
     private var batch = Inbox.Batch()
     private var timer: Scheduled<Void>?
@@ -50,14 +49,16 @@ final class ClientLoop: @unchecked Sendable {
     private let certificates: ClientCertificates?
 
     private let certificateTime: @Sendable () -> WallTime
-    private var nextReload = ClientLoop.now + CertificateFolder.checkInterval
+    private var nextReload: Instant
 
     init(
         endpoints: [Endpoint], configuration: TenonClient.Configuration,
-        certificates: ClientCertificates?, eventLoop: any EventLoop, seed: UInt64
+        certificates: ClientCertificates?, eventLoop: any EventLoop
     ) throws(TenonError) {
         self.eventLoop = eventLoop
         executor = LoopExecutor(eventLoop)
+        surroundings = Surroundings(configuration.world, executor: executor)
+        nextReload = surroundings.now + CertificateFolder.checkInterval
         inbox = Inbox(
             callsMax: configuration.callsInFlightMax, bytesMax: configuration.bytesInFlightMax)
         connectTimeout = TimeSpan(configuration.connectTimeout)
@@ -66,8 +67,7 @@ final class ClientLoop: @unchecked Sendable {
         settings.pauses = PausePolicy(
             shortest: TimeSpan(configuration.retryPauseMin),
             longest: TimeSpan(configuration.retryPauseMax))
-        transport = configuration.transport
-        if transport != nil { settings.reconnects = settings.pauses }
+        if configuration.world != nil { settings.reconnects = settings.pauses }
         settings.locality = try configuration.parsedLocality()
         settings.usesTLS = certificates != nil
         settings.token = configuration.token
@@ -75,7 +75,8 @@ final class ClientLoop: @unchecked Sendable {
         log = ConnectionLog(configuration.logger)
 
         certificateTime = configuration.certificateTime ?? { .now }
-        dispatch = Dispatch(endpoints: endpoints.map(\.address), settings: settings, seed: seed)
+        dispatch = Dispatch(
+            endpoints: endpoints.map(\.address), settings: settings, seed: surroundings.next())
         guard let certificates, configuration.token == .empty else { return }
         dispatch.sign = { operation, session, keyspace, cluster in
             // If OpenSSL fails, the node refuses the write, and the next attempt signs again.
@@ -84,9 +85,6 @@ final class ClientLoop: @unchecked Sendable {
         }
     }
 
-    /// The current time of the monotonic clock.
-    static var now: Instant { Instant(nanoseconds: NIODeadline.now().uptimeNanoseconds) }
-
     /// The client's newest directory. Any thread can read this property.
     var directory: Directory? { published.directory }
 
@@ -94,7 +92,7 @@ final class ClientLoop: @unchecked Sendable {
     var hasHadCalls: Bool { inbox.hasGivenTokens }
 
     /// The estimate of the cluster's time; zero while unknown. Any thread can read this property.
-    var clusterTime: Timestamp { publishedClock.withLock { $0.estimate(at: ClientLoop.now) } }
+    var clusterTime: Timestamp { publishedClock.withLock { $0.estimate(at: surroundings.now) } }
 
     // MARK: Called by tasks
 
@@ -205,7 +203,7 @@ final class ClientLoop: @unchecked Sendable {
             self.timer?.cancel()
             self.certificates?.close()
             self.dispatch.shutdown()
-            self.act(ClientLoop.now)
+            self.act(self.surroundings.now)
             done()
         }
     }
@@ -216,30 +214,30 @@ final class ClientLoop: @unchecked Sendable {
     private func drain() {
         eventLoop.assertInEventLoop()
         inbox.take(into: &batch)
-        let now = ClientLoop.now
+        let now = surroundings.now
         tasks.start(&batch, in: &dispatch, at: now)
         act(now)
     }
 
     /// Handles bytes of a link. When all bytes of the socket are read, ``turnEnded()`` follows.
     func received(_ bytes: [UInt8], on link: Int, incarnation: Int) {
-        dispatch.received(bytes, on: link, incarnation: incarnation, at: ClientLoop.now)
+        dispatch.received(bytes, on: link, incarnation: incarnation, at: surroundings.now)
     }
 
     /// Performs the pending actions, after all bytes of a socket were read.
     func turnEnded() {
-        guard tasks.count == 1, !isActing else { return act(ClientLoop.now) }
+        guard tasks.count == 1, !isActing else { return act(surroundings.now) }
         // No other answer can join this turn. So a task of the executor runs at once, and its next
         // call leaves without a task of the event loop.
         inbox.hold()
-        executor.runJobs { act(ClientLoop.now) }
+        executor.runJobs { act(surroundings.now) }
         if inbox.release() { drain() }
     }
 
     /// Handles the start of a link's connection.
     func opened(_ link: Int, incarnation: Int) {
         log.opened(link, to: dispatch.links[link].endpoint)
-        let now = ClientLoop.now
+        let now = surroundings.now
         dispatch.connected(link, incarnation: incarnation, at: now)
         act(now)
     }
@@ -250,7 +248,7 @@ final class ClientLoop: @unchecked Sendable {
             log.failed(link, to: dispatch.links[link].endpoint, problem, isDenial: isDenial)
         }
         let report: @Sendable () -> Void = { [self] in
-            let now = ClientLoop.now
+            let now = surroundings.now
             dispatch.disconnected(
                 link, incarnation: incarnation, problem, isDenial: isDenial, at: now)
             act(now)
@@ -267,10 +265,10 @@ final class ClientLoop: @unchecked Sendable {
     @discardableResult
     private func reloadCertificates() -> EventLoopFuture<Void>? {
         guard !isShutDown else { return nil }
-        nextReload = ClientLoop.now + CertificateFolder.checkInterval
+        nextReload = surroundings.now + CertificateFolder.checkInterval
         return certificates?.reload(on: eventLoop) { [self] in
-            dispatch.certificatesChanged(at: ClientLoop.now)
-            act(ClientLoop.now)
+            dispatch.certificatesChanged(at: surroundings.now)
+            act(surroundings.now)
         }
     }
 
@@ -348,7 +346,7 @@ final class ClientLoop: @unchecked Sendable {
         let pause = max(timerAt.since(now), .milliseconds(1))
         timer = eventLoop.scheduleTask(in: .nanoseconds(Int64(pause.nanoseconds))) {
             self.timerAt = .distantFuture
-            self.act(ClientLoop.now)
+            self.act(self.surroundings.now)
         }
     }
 
@@ -358,12 +356,12 @@ final class ClientLoop: @unchecked Sendable {
         while channels.count <= link { channels.append(nil) }
         let endpoint = dispatch.links[link].endpoint
         let incarnation = dispatch.links[link].incarnation
-        if let transport {
+        if let world = surroundings.world {
             let receiver = TransportReceiver(loop: self, link: link, incarnation: incarnation)
             guard dispatch.links[link].tunnelTarget == nil else {
-                return receiver.closed("the transport has no tunnels")
+                return receiver.closed("a simulated world has no tunnels")
             }
-            carried[link] = transport.connect(to: endpoint, for: receiver)
+            carried[link] = world.connect(to: endpoint, for: receiver)
             return
         }
         let timeout = TimeAmount.nanoseconds(Int64(connectTimeout.nanoseconds))
@@ -397,7 +395,8 @@ final class ClientLoop: @unchecked Sendable {
             try pipeline.addHandler(TunnelHandler(to: target))
         }
         try addTLS(to: channel) {
-            self.dispatch.identified(link, incarnation: incarnation, as: $0, at: ClientLoop.now)
+            self.dispatch.identified(
+                link, incarnation: incarnation, as: $0, at: self.surroundings.now)
         }
         try pipeline.addHandler(LinkHandler(loop: self, link: link, incarnation: incarnation))
     }

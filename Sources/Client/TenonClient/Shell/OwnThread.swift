@@ -1,7 +1,7 @@
 internal import Glibc
 
 /// Runs a call that can block for any time. In a pool, such a call would delay the other calls.
-enum OwnThread {
+package enum OwnThread {
     private final class Work {
         let body: @Sendable () -> Void
 
@@ -9,7 +9,7 @@ enum OwnThread {
     }
 
     /// Runs `body` on a new thread. Returns false if the system allows no further thread.
-    static func start(_ body: @escaping @Sendable () -> Void) -> Bool {
+    package static func start(_ body: @escaping @Sendable () -> Void) -> Bool {
         let work = unsafe Unmanaged.passRetained(Work(body))
         var thread = pthread_t()
         let error = unsafe pthread_create(

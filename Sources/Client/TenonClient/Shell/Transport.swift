@@ -1,14 +1,6 @@
-package import TenonDispatch
 internal import NIOCore
 
-/// Carries the bytes of a client in place of sockets. TenonMemory leads them to nodes in memory.
-package protocol Transport: Sendable {
-    /// Begins to connect, and reports all further events of the connection to `receiver`.
-    func connect(to endpoint: HostAndPort, for receiver: TransportReceiver)
-        -> any TransportConnection
-}
-
-/// A connection of a ``Transport``.
+/// A connection of a ``SimulatedWorld``.
 package protocol TransportConnection: Sendable {
     /// Sends bytes after all earlier bytes.
     func send(_ bytes: [UInt8])

@@ -30,7 +30,7 @@ struct ClosureRuns {
     func run<Result>(_ body: (TransactionScope) async throws -> Result) async throws
         -> (result: Result, version: Version?)
     {
-        var random = SeededGenerator(seed: .random(in: 0 ... .max))
+        var random = SeededGenerator(seed: keyspace.client.surroundings.next())
         var moment: Moment?
         for failures in 0... {
             let scope = TransactionScope(keyspace, at: moment?.version, deadline)
@@ -59,8 +59,10 @@ struct ClosureRuns {
             Counter(label: "tenon_client_transaction_reruns_total").increment()
             let pause = Self.pauses.pause(after: failures, &random)
             // A run that ends at the deadline would have an unknown outcome.
-            guard ClientLoop.now + pause * 2 < deadline else { break }
-            if !writes.isEmpty || moment != nil { try await Keyspace.pause(pause) }
+            guard keyspace.now + pause * 2 < deadline else { break }
+            if !writes.isEmpty || moment != nil {
+                try await keyspace.client.surroundings.pause(pause)
+            }
             moment = writes.isEmpty ? Moment(version: checked, view: view) : nil
         }
         throw TenonError(
@@ -117,7 +119,7 @@ struct ClosureRuns {
     /// Sends a transaction, unless its outcome would be unknown from the start.
     private func send(_ transaction: Transaction) async throws(TenonError) -> TransactionResult {
         guard !Task.isCancelled else { throw .cancellation }
-        guard ClientLoop.now < deadline else {
+        guard keyspace.now < deadline else {
             throw TenonError(
                 .unavailable, .notApplied, "the closure has taken longer than its timeout")
         }
@@ -125,6 +127,7 @@ struct ClosureRuns {
             return try await keyspace.run(transaction, deadline)
         } catch  where transaction.then.allSatisfy({ if case .get = $0 { true } else { false } }) {
             throw TenonError(error.kind, .notApplied, error.message, retryAfter: error.retryAfter)
+                .because(error.reason)
         }
     }
 }

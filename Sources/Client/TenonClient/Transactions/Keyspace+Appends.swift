@@ -6,11 +6,8 @@ internal import TenonWire
 extension Keyspace {
     /// Gives the appends tie-breakers in the order of their steps. A random start keeps them apart
     /// from those of other open transactions. The repetitions of a given session get the same ones.
-    func numberingAppends(of transaction: Transaction, _ deadline: Instant) async throws(TenonError)
-        -> Transaction
-    {
-        try await client.require(.judging, for: "an append", deadline)
-        let seed = context?.session?.client.low ?? .random(in: 0 ... .max)
+    func numberingAppends(of transaction: Transaction) -> Transaction {
+        let seed = context?.session?.client.low ?? client.surroundings.next()
         var next = UInt32(seed % (UInt64(UInt32.max) - UInt64(Limits.transactionOperationsMax)))
         func numbered(_ step: Operation) -> Operation {
             guard case .append(let key, let value) = step else { return step }
@@ -37,7 +34,7 @@ extension Keyspace {
             first, _ in first
         }
         do {
-            _ = try await readEach(keys.values.sorted(), timeout: deadline.timeLeft)
+            _ = try await readEach(keys.values.sorted(), timeout: client.timeLeft(until: deadline))
         } catch {
             throw error.withUnknownOutcome
         }

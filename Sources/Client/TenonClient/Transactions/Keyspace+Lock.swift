@@ -56,8 +56,8 @@ extension Keyspace {
             throw TenonError(.invalid, .notApplied, "the lease of a lock must be at least 1 s")
         }
         let lease = TimeSpan(lease)
-        let end = wait.map { ClientLoop.now + TimeSpan($0) } ?? .distantFuture
-        var random = SystemRandomNumberGenerator()
+        let end = wait.map { now + TimeSpan($0) } ?? .distantFuture
+        var random = client.surroundings
         let (lock, takenAt) = try await acquire(
             key.tenonBytes, as: Bytes(ClientID(using: &random).description), lease: lease,
             until: end)
@@ -75,7 +75,7 @@ extension Keyspace {
                 defer { group.cancelAll() }
                 guard let result = try await group.next() else { throw CancellationError() }
                 // After a stall, the work can end before the renewal notices the loss.
-                guard ClientLoop.now < renewedAt.withLock({ $0 }) + lease else {
+                guard now < renewedAt.withLock({ $0 }) + lease else {
                     throw TenonError(.lockLost, .unknown, "the lease has ended during the work")
                 }
                 return result
@@ -101,7 +101,7 @@ extension Keyspace {
     ) async throws(TenonError) -> (HeldLock, Instant) {
         var attempt = self
         while true {
-            let begin = ClientLoop.now
+            let begin = now
             do throws(TenonError) {
                 let written = try await attempt.write(
                     key, value, lifetime: lease, if: .absent, timeout: timeout)
@@ -109,7 +109,7 @@ extension Keyspace {
             } catch {
                 guard error.kind == .conditionFailed, let at = error.at else { throw error }
                 attempt.context = attempt.context?.next
-                if ClientLoop.now < end {
+                if now < end {
                     try await awaitChange(of: key, after: at.version, until: end)
                     continue
                 }
@@ -128,7 +128,7 @@ extension Keyspace {
         do throws(TenonError) {
             _ = try await perform(
                 .ask(.watch(WatchRequest(from: key, to: key.successor, after: version))),
-                .key(keyspace: name, key), deadline: min(end, ClientLoop.now + WatchRequest.waitMax)
+                .key(keyspace: name, key), deadline: min(end, now + WatchRequest.waitMax)
             )
         } catch {
             // The next attempt to take the lock shows whether the cluster answers.
@@ -146,8 +146,9 @@ extension Keyspace {
         var renewedAt = start
         do throws(TenonError) {
             while true {
-                try await Keyspace.pause((renewedAt + lease / 3).since(ClientLoop.now))
-                let begin = ClientLoop.now
+                let pause = (renewedAt + lease / 3).since(now)
+                try await client.surroundings.pause(pause)
+                let begin = now
                 // The holder stops a tenth of the lease early, because clocks differ.
                 guard try await run(renewal, renewedAt + lease / 10 * 9).succeeded else {
                     return TenonError(.lockLost, .unknown, "the lock has expired or was deleted")
@@ -163,6 +164,9 @@ extension Keyspace {
 
     /// Releases a lock, also in a cancelled task. If this fails, the lock expires by itself.
     private func release(_ lock: HeldLock) async {
-        await Task { _ = try? await delete(lock.key, if: .value(lock.value)) }.value
+        let deletion = client.surroundings.startTask {
+            _ = try? await delete(lock.key, if: .value(lock.value))
+        }
+        await deletion.value
     }
 }

@@ -18,8 +18,7 @@ extension Keyspace {
     /// ```
     /// - Throws: ``TenonError/Kind/conflict`` if other transactions lock the keys until the timeout,
     ///   ``TenonError/Kind/tooLarge`` for more than 4,096 steps or 8 MiB, and the errors of
-    ///   ``put(_:_:if:timeout:)``. Below logic version 5, a transaction over several tablets that
-    ///   deletes a range is ``TenonError/Kind/invalid``.
+    ///   ``put(_:_:if:timeout:)``.
     @discardableResult
     public func transaction(
         if conditions: [KeyCondition] = [], then: [TransactionStep], else: [TransactionStep] = [],
@@ -48,7 +47,6 @@ extension Keyspace {
         guard !given.scanned.isEmpty else { return try await run(given, deadline) }
         var transaction = given
         transaction.scanned = try Keyspace.normalList(of: given.scanned)
-        try await client.require(.aging, for: "a scanned range", deadline)
         return try await run(transaction, deadline)
     }
 
@@ -79,8 +77,8 @@ extension Keyspace {
         var transaction = wanted
         var known = knownTabletMap
         let appends = wanted.appends
-        if appends { transaction = try await numberingAppends(of: wanted, deadline) }
-        if (known?.logic ?? .first) < .safeDefaults, wanted.hasAdditions {
+        if appends { transaction = numberingAppends(of: wanted) }
+        if (known?.logic ?? .oldestLive) < .safeDefaults, wanted.hasAdditions {
             let directory = try await client.directory(deadline: deadline)
             transaction.fitAdditions(toKeyspace: name, in: directory)
         }

@@ -13,11 +13,6 @@ extension Keyspace {
         -> (Outcome, Point)
     {
         var given = context?.session == nil ? nil : context
-        for _ in 0..<Dispatch.directoriesToCheck where transaction.deletesRange {
-            // The client may not have heard of an upgrade yet.
-            if try await tabletMap(deadline).logic >= .combining { break }
-            _ = try await client.describe(deadline: deadline)
-        }
         let age = try await client.clusterTime(deadline)
         repeat {
             let session = if let session = given?.session { session } else { try openSession() }
@@ -29,7 +24,7 @@ extension Keyspace {
                 return result
             }
             given = given?.next
-        } while ClientLoop.now < deadline
+        } while now < deadline
         throw TenonError(
             .conflict, given == nil ? .notApplied : .unknown,
             "older transactions needed the keys until the deadline")
@@ -80,15 +75,6 @@ extension Keyspace {
             work: .write(.step(.prepare(prepare))),
             route: .part(participant.tablet, participant.generation), deadline: deadline,
             context: context)
-    }
-
-    /// Lets the task sleep.
-    static func pause(_ span: TimeSpan) async throws(TenonError) {
-        do {
-            try await Task.sleep(for: .nanoseconds(span.nanoseconds))
-        } catch {
-            throw .cancellation
-        }
     }
 
     private func openSession() throws(TenonError) -> Session {
@@ -149,11 +135,6 @@ extension Keyspace {
     private func refusal(for obstacle: TransactionRun.Obstacle) -> TenonError {
         switch obstacle {
         case .noTablet: noTablet
-        case .deletesRange:
-            TenonError(
-                .invalid, .notApplied,
-                "a transaction over several tablets cannot delete a range below logic version "
-                    + "\(LogicVersion.combining): name the keys, or run `tenon upgrade finish`")
         case .tooManyTablets(let count):
             TenonError(
                 .invalid, .notApplied,
@@ -172,7 +153,7 @@ extension Keyspace {
         case .committed(let outcome):
             return (outcome, Point(tablet: run.prepares[0].participant.tablet, version: .zero))
         case .lost: return nil
-        case .refused(let reason): throw TenonError(.invalid, .notApplied, reason)
+        case .refused(let reason): throw TenonError(refusal: reason)
         case .unknown: throw Keyspace.voteUnknown
         }
     }

@@ -3,7 +3,7 @@ package import TenonCore
 /// The translation of steps into a transaction that commits all writes, or none (Rule S17).
 ///
 /// Replicas only skip an operation whose own condition fails. So the condition of a step becomes a
-/// condition of the transaction, which has the same effect at every logic version.
+/// condition of the transaction.
 extension Transaction {
     /// Creates the transaction of a caller's steps.
     ///

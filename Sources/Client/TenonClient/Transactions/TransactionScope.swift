@@ -33,7 +33,7 @@ public final class TransactionScope: ReadScope {
                 return try state.withLock { try step(&$0) }
             } catch let unread as TransactionView.Unread {
                 let found = try await keyspace.readEach(
-                    unread.keys, at: version, timeout: deadline.timeLeft)
+                    unread.keys, at: version, timeout: keyspace.client.timeLeft(until: deadline))
                 state.withLock { view in
                     for (key, response) in zip(unread.keys, found) {
                         view.read(key, response.value)
@@ -66,13 +66,12 @@ public final class TransactionScope: ReadScope {
     /// - Parameters:
     ///   - range: The keys and the direction.
     ///   - limit: The largest number of items; nil for the whole range.
-    /// - Throws: ``TenonError/Kind/tooLarge`` if the closure reads more than 4,096 keys,
-    ///   ``TenonError/Kind/invalid`` for a cluster below logic version 4, and the errors of
-    ///   ``get(_:)``.
+    /// - Throws: ``TenonError/Kind/tooLarge`` if the closure reads more than 4,096 keys, and the
+    ///   errors of ``get(_:)``.
     public func scan(_ range: ScanRange = ScanRange(), limit: Int? = nil) async throws -> [Item] {
         let limit = limit ?? .max
         try Keyspace.check(scanLimit: limit)
-        var pages = try await UnheldPages(
+        var pages = try UnheldPages(
             of: range, at: version.map(Cut.init(at:)), in: keyspace, deadline)
         var items: [Item] = []
         var pageLimit = min(limit, Keyspace.pageLimit)
@@ -90,7 +89,8 @@ public final class TransactionScope: ReadScope {
     /// Returns the first stored key of a range. A change of the range causes no new run.
     func peek(at range: ScanRange) async throws -> Bytes? {
         try await keyspace.page(
-            range, limit: 1, after: nil, at: version, timeout: deadline.timeLeft
+            range, limit: 1, after: nil, at: version,
+            timeout: keyspace.client.timeLeft(until: deadline)
         )
         .items.first?.key
     }
@@ -159,9 +159,4 @@ public final class TransactionScope: ReadScope {
     ) {
         write(TransactionStep.adjust(key, by: amount, within: bounds).operation)
     }
-}
-
-extension Instant {
-    /// The time until this deadline.
-    var timeLeft: Duration { .nanoseconds(since(ClientLoop.now).nanoseconds) }
 }

@@ -8,8 +8,8 @@ internal import TenonDispatch
 final class TransactionSessions: Sendable {
     private let allocator: Locked<SessionAllocator>
 
-    init() {
-        var random = SystemRandomNumberGenerator()
+    init(_ surroundings: Surroundings) {
+        var random = surroundings
         allocator = Locked(SessionAllocator(client: ClientID(using: &random)))
     }
 

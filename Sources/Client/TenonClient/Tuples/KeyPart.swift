@@ -1,5 +1,6 @@
 public import FoundationEssentials
 public import TenonCore
+import TenonText
 
 /// A type whose values can be parts of a ``TupleKey``.
 ///
@@ -52,9 +53,7 @@ extension Double: KeyPart {
 
 extension UUID: KeyPart {
     /// The 128 bits.
-    public var keyPart: TupleKey.Part {
-        .uuid(UInt128(uuidString.filter { $0 != "-" }, radix: 16) ?? 0)
-    }
+    public var keyPart: TupleKey.Part { .uuid(bits) }
 }
 
 extension Date: KeyPart {

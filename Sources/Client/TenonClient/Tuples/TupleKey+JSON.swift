@@ -1,3 +1,4 @@
+import FoundationEssentials
 internal import TenonCore
 package import TenonText
 
@@ -64,7 +65,7 @@ extension TupleKey.Part {
             switch member.name {
             case "bytes": Base64.decode(text).map { .bytes($0) }
             case "double": Double(text).map { .double($0) }
-            case "uuid": UInt128(text.filter { $0 != "-" }, radix: 16).map { .uuid($0) }
+            case "uuid": UUID(text: text).map { .uuid($0.bits) }
             case "stamp" where words.count == 2:
                 UInt64(words[0]).flatMap { version in
                     UInt32(words[1]).map { .stamp(Version(version), $0) }

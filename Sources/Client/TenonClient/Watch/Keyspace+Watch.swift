@@ -59,7 +59,7 @@ extension Keyspace {
         let given = position?.epoch ?? Epoch(0)
         return Watch(
             start: WatchPosition(
-                parts, epoch: given == Epoch(0) ? epoch : given, origin: lineage.stamp),
+                parts, epoch: given == Epoch(0) ? epoch : given, origin: lineage.origin),
             keyspace: self, origin: lineage.origin, isInOrder: inOrder)
     }
 
@@ -102,8 +102,8 @@ extension Keyspace {
             where tablet.overlaps(from: range.from, to: range.to) {
                 let (from, to) = tablet.part(from: range.from, to: range.to)
                 var scan = ScanRequest(from: from, to: to, limit: 1, at: version)
-                // No further page follows. Older nodes do not know this flag (Rule U1).
-                scan.holdsHistory = (client.loop.directory?.logic.inForce ?? .first) < .aging
+                // No further page follows.
+                scan.holdsHistory = false
                 let question: RequestBody =
                     range.isSingleKey ? .get(key: from, at: version) : .scan(scan)
                 switch try await perform(
@@ -124,7 +124,8 @@ extension Keyspace {
         guard let current = client.loop.directory?.epoch, current > epoch else { return }
         throw TenonError(
             .historyGone, .notApplied,
-            "an operator's recovery may have undone reported changes: read the keys again")
+            "an operator's recovery may have undone reported changes: read the keys again"
+        ).because(.historyReplaced)
     }
 
     // MARK: History

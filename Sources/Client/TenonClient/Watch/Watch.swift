@@ -84,8 +84,6 @@ public struct Watch: AsyncSequence, Sendable {
         private let keyspace: Keyspace
         private let epoch: Epoch
         private let origin: TokenOrigin
-        /// The origin that positions name.
-        private let stamp: TokenOrigin?
         private var progress: WatchProgress
         private let progressInterval: TimeSpan?
         /// The time and the position of the last event.
@@ -98,9 +96,10 @@ public struct Watch: AsyncSequence, Sendable {
             keyspace = watch.keyspace
             watch.keyspace.context?.claim?.releaseAll()
             epoch = watch.start.epoch
-            (origin, stamp) = (watch.origin, watch.start.origin)
+            origin = watch.origin
             progress = WatchProgress(watch.start.parts, isInOrder: watch.isInOrder)
-            (progressInterval, reported) = (watch.progressInterval, (ClientLoop.now, watch.start))
+            progressInterval = watch.progressInterval
+            reported = (watch.keyspace.now, watch.start)
             let (stream, continuation) = AsyncStream.makeStream(of: Reply.self)
             (replies, mailbox) = (stream.makeAsyncIterator(), continuation)
         }
@@ -113,7 +112,7 @@ public struct Watch: AsyncSequence, Sendable {
         public mutating func next() async throws -> WatchEvent? {
             while true {
                 if let event = try takeReceivedEvent() ?? dueProgress {
-                    reported = (ClientLoop.now, event.position)
+                    reported = (keyspace.now, event.position)
                     return event
                 }
                 try await receive()
@@ -121,7 +120,7 @@ public struct Watch: AsyncSequence, Sendable {
         }
 
         private var dueProgress: WatchEvent? {
-            guard let progressInterval, ClientLoop.now >= reported.at + progressInterval,
+            guard let progressInterval, keyspace.now >= reported.at + progressInterval,
                 position != reported.position, let version = position.parts.map(\.version).min()
             else { return nil }
             return WatchEvent(version: version, changes: [], position: position)
@@ -129,7 +128,7 @@ public struct Watch: AsyncSequence, Sendable {
 
         /// The position up to which all changes are reported. It also advances without events.
         package var position: WatchPosition {
-            WatchPosition(progress.position, epoch: epoch, origin: stamp)
+            WatchPosition(progress.position, epoch: epoch, origin: origin)
         }
 
         /// Removes and returns the next event, if it needs no further answer of a tablet.
@@ -163,8 +162,10 @@ public struct Watch: AsyncSequence, Sendable {
             let call = Call(
                 work: .ask(.watch(request)), route: .part(tablet.tablet, tablet.generation),
                 deadline: deadline, context: keyspace.context)
-            requests.tasks[poll] = Task { [loop = keyspace.client.loop, mailbox] in
-                mailbox.yield((poll, await loop.perform(call), deadline))
+            let loop = keyspace.client.loop
+            requests.tasks[poll] = loop.surroundings.startTask { [mailbox] in
+                let result = await loop.perform(call)
+                mailbox.yield((poll, result, deadline))
             }
         }
 
@@ -175,7 +176,7 @@ public struct Watch: AsyncSequence, Sendable {
             case .success(let other): throw other.unexpectedAnswer
             case .failure(let error):
                 // An earlier failure has another cause than an outage, for example a shutdown.
-                let isLate = ClientLoop.now + .seconds(1) >= reply.deadline
+                let isLate = keyspace.now + .seconds(1) >= reply.deadline
                 let isOutage = isLate && (error.kind == .unavailable || error.kind == .overloaded)
                 guard isOutage || error.kind == .moved else { throw error }
                 progress.failed(reply.poll, hasMoved: error.kind == .moved)

@@ -1,6 +1,6 @@
 import COpenSSL
 
-/// The authorities by which a client checks a web server, such as an S3 store.
+/// The authorities by which a client checks a web server, such as etcd.
 package struct WebTrust: Sendable {
     let context: OpenSSLObject
 

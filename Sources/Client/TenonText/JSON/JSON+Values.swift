@@ -2,6 +2,11 @@ package import TenonCore
 
 /// The forms of stored data that answers and history files share.
 extension JSON {
+    /// The content of a string, or the JSON text of another value.
+    package var unquoted: String {
+        if case .string(let content) = self { content } else { text }
+    }
+
     /// Returns a version as a string. Most JSON readers would round a 64-bit number.
     package static func version(_ version: Timestamp) -> JSON { .string(String(version.rawValue)) }
 

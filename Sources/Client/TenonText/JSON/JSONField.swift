@@ -65,6 +65,12 @@ package struct JSONField: Sendable {
         throw mismatch(isWhole ? "from \(Number.min) to \(Number.max)" : "a whole number")
     }
 
+    /// Returns a text, or the digits of a whole number.
+    package func textOrNumber() throws(JSONError) -> String {
+        guard let number = try? integer(Int.self) else { return try text() }
+        return String(number)
+    }
+
     /// Returns the items of an array.
     package func items() throws(JSONError) -> [JSONField] {
         guard case .array(let items) = json else { throw mismatch("a list in [ ]") }

@@ -2,8 +2,8 @@ internal import FoundationEssentials
 
 /// `Codable` types as JSON text, with their keys in alphabetical order.
 ///
-/// Use this form for small files that have a Swift type of their own. All other JSON is a ``JSON``
-/// value.
+/// Use this form for the results of commands, and for small files. The answers of nodes and the
+/// rows of streams are ``JSON`` values, which are several times faster to write.
 package enum JSONText {
     /// - Parameter pretty: Whether each member is on a separate line.
     package static func encode(

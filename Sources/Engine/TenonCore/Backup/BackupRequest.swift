@@ -15,7 +15,7 @@ package struct BackupRequest: Hashable, Sendable {
         /// The expiries of the ``values``, in no order. The page may contain further expiries.
         case expiries
         /// Keys that divide the first ``values`` into ranges of about one page, so that an agent can
-        /// read several pages at once. Needs ``LogicVersion/combining``.
+        /// read several pages at once.
         case borders
 
         /// Whether a position is a time, and so depends on the keys that the tablet has (Rule M7).

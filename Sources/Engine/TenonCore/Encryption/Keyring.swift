@@ -58,7 +58,7 @@ package protocol Keyring: Sendable {
 extension Keyring {
     package var masksNonces: Bool { false }
 
-    /// The same keys, for a log that no program before ``LogicVersion/combining`` will open.
+    /// The same keys, for a log that no program before cluster version 5 will open.
     package var maskingNonces: any Keyring {
         RedirectedKeyring(base: self, current: current, masksNonces: true)
     }

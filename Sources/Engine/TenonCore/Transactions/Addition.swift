@@ -6,19 +6,20 @@ package struct Addition: Hashable, Sendable {
     package var lowest: Int64
     package var highest: Int64
     /// The lifetime of the sum. With nil, the sum keeps the lifetime of the value from
-    /// ``LogicVersion/safeDefaults`` on. Below that version, it also needs ``keepsLifetime``.
+    /// ``ClusterVersion/safeDefaults`` on. Below that version, it also needs ``keepsLifetime``.
     package var lifetime: TimeSpan?
-    /// Whether the due time of the current value, if it has one, takes precedence over ``lifetime``.
+    /// Whether the due time of the current value, if it has one, takes precedence over
+    /// ``lifetime``.
     package var keepsLifetime = false
     /// Whether the step is an *adjustment*: it returns no sum, so transactions can share the key's
-    /// lock unless the sum may expire (Rule S14). It needs ``LogicVersion/aging``.
+    /// lock unless the sum may expire (Rule S14).
     package var isShared = false
 
-    /// Whether the step names a lifetime for the sum, which needs ``LogicVersion/aging``.
+    /// Whether the step names a lifetime for the sum.
     package var mayExpire: Bool { lifetime != nil || keepsLifetime }
 
-    /// Gives the step the meaning that it has from ``LogicVersion/safeDefaults`` on. An adjustment
-    /// stays unchanged, because it would no longer share its lock.
+    /// Gives the step the meaning that it has from ``ClusterVersion/safeDefaults`` on. An
+    /// adjustment stays unchanged, because it would no longer share its lock.
     package mutating func askToKeepLifetime() {
         if !isShared, lifetime == nil { keepsLifetime = true }
     }

@@ -51,8 +51,7 @@ package struct Prepare: Hashable, Sendable {
     /// The time of the transaction's first attempt.
     package var age: Timestamp
     package var participants: [Participant]
-    /// The conditions and the steps on this tablet's keys. The deletion of a range needs
-    /// ``LogicVersion/combining``.
+    /// The conditions and the steps on this tablet's keys.
     package var part: Transaction
     /// The number of each step in the whole transaction. Both lists count `then` before `else`.
     package var places: [UInt16]

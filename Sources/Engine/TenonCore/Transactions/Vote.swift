@@ -21,8 +21,8 @@ package struct Vote: Hashable, Sendable {
     package var participantCount: Int
     package var decision: Decision
     package var results: [Result]
-    /// The participants whose votes this vote contains, in rising order (Rule M4). The list is empty
-    /// if there are two participants, and before ``LogicVersion/combining``.
+    /// The participants whose votes this vote contains, in rising order (Rule M4). The list is
+    /// empty if there are two participants, and before ``ClusterVersion/rangeTransactions``.
     package private(set) var voters: [TabletID] = []
 
     package init(

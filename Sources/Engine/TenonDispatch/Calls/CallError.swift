@@ -21,6 +21,8 @@ package struct CallError: Error, Hashable, Sendable {
     package let message: String
     /// For ``Kind/overloaded``: the pause before the next attempt.
     package let retryAfter: TimeSpan?
+    /// For ``Kind/historyGone``: whether another cluster has replaced the history.
+    package internal(set) var isHistoryReplaced = false
 
     init(_ kind: Kind, _ outcome: Outcome, _ message: String, retryAfter: TimeSpan? = nil) {
         self.kind = kind

@@ -14,8 +14,7 @@ extension Dispatch {
     /// Sends the client's hello after a link's socket has opened.
     package mutating func connected(_ link: Int, incarnation: Int, at now: Instant) {
         guard links[link].incarnation == incarnation else { return }
-        var hello = ClientHello(cluster: cluster, epoch: epoch, token: settings.token)
-        hello.followsMerges = true
+        let hello = ClientHello(cluster: cluster, epoch: epoch, token: settings.token)
         links[link].connected(hello, at: now)
         effects.flushes.append(link)
         wakeNoLater(than: now + Dispatch.watchInterval)

@@ -71,16 +71,16 @@ extension Dispatch {
     func replacement(ending call: Call) -> CallError? {
         guard case .ask(.watch) = call.work, !self.links.contains(where: { $0.state == .ready })
         else { return nil }
-        // A goodbye has no code for its reason. Only another cluster names the client's cluster.
-        let mark = "not \(cluster)"
         let links = links.decisive
-        let refusals = links.count { $0.isDenied || $0.problem.contains(mark) }
+        let refusals = links.count { $0.isDenied || $0.isOfOtherCluster }
         guard refusals > links.count / 2 else { return nil }
-        if let foreign = links.first(where: { $0.problem.contains(mark) }) {
-            return CallError(
+        if let foreign = links.first(where: \.isOfOtherCluster) {
+            var error = CallError(
                 .historyGone, .notApplied,
                 "only another cluster answers (\(foreign.complaint)); if it replaces the watched "
                     + "cluster, read the keys again with a new client")
+            error.isHistoryReplaced = true
+            return error
         }
         // A cluster with another authority ends the connection before its goodbye.
         return links.first(where: \.isDenied).map { CallError(.denied, .notApplied, $0.complaint) }

@@ -17,9 +17,11 @@ package struct HostAndPort: Hashable, Sendable, CustomStringConvertible {
     }
 
     /// Parses `HOST:PORT` or `[IPv6]:PORT`; nil for any other text.
-    package init?(_ text: some StringProtocol) {
+    ///
+    /// - Parameter ports: the valid ports. A listener may also take 0, for any free port.
+    package init?(_ text: some StringProtocol, ports: ClosedRange<Int> = 1...65_535) {
         guard let colon = text.lastIndex(of: ":"),
-            let port = Int(text[text.index(after: colon)...]), (1...65_535).contains(port)
+            let port = Int(text[text.index(after: colon)...]), ports.contains(port)
         else { return nil }
         let name = text[..<colon]
         if name.hasPrefix("["), name.hasSuffix("]") {

@@ -91,6 +91,8 @@ package struct Link {
     var credential: Credential?
     /// Whether the last connection ended because one end refused the other's certificate.
     var isDenied = false
+    /// Whether the last connection ended because the node belongs to another cluster.
+    private(set) var isOfOtherCluster = false
     /// Whether a connection was silent or slow to open since the last welcome.
     private var wasSilent = false
     /// Whether the link is being opened because another link does not answer.
@@ -197,6 +199,7 @@ package struct Link {
         (wasWelcomed, wasSilent, isDetour, suspicions) = (true, false, false, 0)
         failures = 0
         problem = ""
+        isOfOtherCluster = false
         isDenied = false
         isNew = false
     }
@@ -214,6 +217,7 @@ package struct Link {
     ) {
         self.problem = goodbye?.reason ?? problem
         isDenied = hasDenial
+        isOfOtherCluster = goodbye?.isOfOtherCluster ?? false
         wasSilent = wasSilent || isSuspected
         close()
         let pauses = isTunnel ? Link.tunnelPauses : policy

@@ -5,7 +5,7 @@ package import TenonWire
 ///
 /// A tablet sends expiries and range deletions in the order of time. After a merge, it has new
 /// items before the reader's position. So such a walk begins again in each generation, and can
-/// return an item twice. From logic version 5 on, the nodes ensure this too.
+/// return an item twice. The nodes ensure this too.
 package struct BackupStep: Sendable {
     /// The request for the page, within the keys of the tablet.
     package private(set) var request: BackupRequest

@@ -3,8 +3,8 @@ package import TenonWire
 
 /// The position of a scan between two pages.
 package enum ScanPlace: Hashable, Sendable {
-    /// A forward scan continues at the key, and a reversed scan below it. Only the tokens of
-    /// older libraries, and of clusters below logic version 4, have this form.
+    /// A forward scan continues at the key, and a reversed scan below it. Only tokens that
+    /// users have stored before cluster version 4 have this form.
     case border(Bytes)
     /// An encoded `PageToken`, and the tablet that has served the previous page.
     case within(TabletID, token: Bytes)

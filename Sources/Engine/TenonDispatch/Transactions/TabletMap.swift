@@ -6,8 +6,8 @@ package struct TabletMap: Sendable {
     private let keyspace: KeyspaceID
     /// The tablets in the order of the directory. Other keyspaces may be among them.
     private let tablets: [TabletDescriptor]
-    /// The logic version that is in force.
-    package let logic: LogicVersion
+    /// The cluster version that is in force.
+    package let logic: ClusterVersion
 
     /// Returns nil if the directory has no tablet of the keyspace.
     package init?(of keyspace: KeyspaceID, in directory: Directory) {

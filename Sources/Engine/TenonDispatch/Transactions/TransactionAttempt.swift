@@ -74,7 +74,6 @@ package struct TransactionAttempt: Sendable {
         }
         if let holder = tablets.onlyHolder(of: transaction) { return .write(to: holder) }
         do throws(TransactionRun.Obstacle) {
-            if tablets.logic < .combining, transaction.deletesRange { throw .deletesRange }
             let run = try TransactionRun(
                 transaction, age: age, holder: tablets.holder, parts: tablets.parts)
             asked = run.prepares[0].prepare.participants

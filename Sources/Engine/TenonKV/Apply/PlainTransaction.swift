@@ -101,13 +101,6 @@ struct PlainTransaction {
 
     // MARK: Before the apply
 
-    /// Whether a step is an adjustment.
-    var adjusts: Bool {
-        (0..<count).contains {
-            if case .add(_, _, _, false) = steps[$0].action { true } else { false }
-        }
-    }
-
     /// Whether all keys lie in `bounds`.
     func isInside(_ bounds: KeyInterval) -> Bool {
         (0..<count).allSatisfy { bounds.contains(key($0)) }
@@ -190,9 +183,10 @@ struct PlainTransaction {
 }
 
 extension StateMachine {
-    /// Whether no lock, term or rule of release 0.1 can affect the running command.
+    /// Whether no lock, term or old rule can affect the running command.
     func allowsPlainTransaction(_ run: EntryRun) -> Bool {
-        !hasOpenTransactions && transactions.sums.isEmpty && run.terms.isEmpty && logic != .migrated
+        !hasOpenTransactions && transactions.sums.isEmpty && run.terms.isEmpty && rules.checksBounds
+            && rules.allowsEmptyAnswersInFullEntry
     }
 }
 

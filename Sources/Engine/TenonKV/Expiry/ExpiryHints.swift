@@ -52,9 +52,9 @@ package struct ExpiryHints {
         restartReview()
     }
 
-    /// Whether a flush record may state the end of the adoption (Rule U1).
-    func isAdopted(under logic: LogicVersion) -> Bool {
-        mayExist && !isAdopting && (wasAdopted || logic >= .combining)
+    /// Whether a flush record may state the end of the adoption.
+    func isAdopted(under rules: ApplyRules) -> Bool {
+        mayExist && !isAdopting && (wasAdopted || rules.storesAdoption)
     }
 
     /// Moves the review on to `row`, or ends it if `row` is nil.

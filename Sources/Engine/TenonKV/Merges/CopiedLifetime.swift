@@ -1,7 +1,7 @@
 internal import TenonCore
 internal import TenonStore
 
-/// The lifetime of one value, on its way from the source of a merge to the receiver (Rule M9).
+/// The lifetime of one value, on its way from the source of a merge to the receiver (Rule M8).
 struct CopiedLifetime: Hashable, Sendable {
     /// The encoded size without the bytes of the key.
     static let fieldBytes = 28

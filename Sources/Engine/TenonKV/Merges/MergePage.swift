@@ -35,7 +35,7 @@ package struct MergePosition: Hashable, Sendable {
     var key = Bytes()
     /// The version up to which the receiver has all changes, or the version of the next row.
     var version = Timestamp.zero
-    /// Nil if the merge has begun before logic version 5. All lifetimes then follow the freeze.
+    /// Nil at the start, and in the stored pages of cluster version 4.
     var lifetimes: Lifetimes?
 
     /// Returns another position of the same merge.
@@ -95,9 +95,6 @@ package struct MergePage: Hashable, Sendable {
     var items: [BackupItem] { if case .items(let items) = content { items } else { [] } }
 
     var lifetimes: [CopiedLifetime] { if case .lifetimes(let all) = content { all } else { [] } }
-
-    /// The logic version that the page's entry needs (Rule U1).
-    package var logic: LogicVersion { next?.lifetimes == nil ? .aging : .combining }
 
     /// An upper bound for the size of the items, in bytes.
     package var byteCount: Int {

@@ -20,7 +20,6 @@ package struct MergeReader {
     private static let pageItemsMax = 2_048
 
     private let pageBytes: Int
-    private let logic: LogicVersion
     /// The position to which the scans and ``unsent`` belong.
     private var position = MergePosition.start
     private var scan: ChangeScan?
@@ -28,11 +27,8 @@ package struct MergeReader {
     /// The rest of the last scan. Each scan visits all keys, so it fills many pages.
     private var unsent: ChangeBatch?
 
-    /// - Parameters:
-    ///   - pageBytes: the size at which a page ends, if it is below the usual size.
-    ///   - logic: the version in force. The first page decides the format of the whole merge.
-    package init(pageBytes: Int, logic: LogicVersion) {
-        self.logic = logic
+    /// - Parameter pageBytes: the size at which a page ends, if it is below the usual size.
+    package init(pageBytes: Int) {
         self.pageBytes = max(1, min(pageBytes, MergeReader.pageBytesMax))
     }
 
@@ -50,19 +46,22 @@ package struct MergeReader {
             }
             machine.journal.keep(after: copied.through, last: machine.lastVersion)
         }
+        // Only an older node can continue a merge that has begun under cluster version 4.
+        guard wanted.stage == .seams || wanted.lifetimes != nil else {
+            return .refused(.interrupted)
+        }
         switch wanted.stage {
         case .seams:
             let (keys, floor) = (machine.bounds, machine.readFloor)
             guard machine.closedVersion(in: keys) >= floor else { return .refused(.interrupted) }
             var next = MergePosition(stage: .values, key: keys.lower, version: floor)
-            if logic >= .combining { next.lifetimes = MergePosition.Lifetimes(floor: floor) }
+            next.lifetimes = MergePosition.Lifetimes(floor: floor)
             return page(
                 .seams(machine.merge.seams.handedOver(with: keys, under: floor)), next, machine)
         case .values: return values(of: machine, blocks)
         case .changes, .lastChanges: return changes(of: machine, blocks)
         case .lifetimes, .expiries:
-            guard let copied = wanted.lifetimes else { return try expiries(of: machine, blocks) }
-            return try lifetimes(after: copied.through, of: machine, blocks)
+            return try lifetimes(after: wanted.lifetimes?.through ?? .zero, of: machine, blocks)
         case .sessions:
             guard SessionCopy.fits(machine.sessions) else { return .refused(.manySessions) }
             let sessions = SessionCopy(machine.sessions)
@@ -100,10 +99,10 @@ package struct MergeReader {
     }
 
     private mutating func changes(of machine: StateMachine, _ blocks: PinnedBlocks) -> Step {
-        if let batch = unsent.take() { return firstPage(of: batch, isFresh: false, machine) }
+        if let batch = unsent.take() { return firstPage(of: batch, machine) }
         let (after, closed) = (position.version, machine.closedVersion(in: machine.bounds))
         if scan == nil, let batch = machine.journal.changes(after: after, through: closed) {
-            return firstPage(of: batch, isFresh: true, machine)
+            return firstPage(of: batch, machine)
         }
         var running = scan.take() ?? ChangeScan(ofStoreOf: machine, after: after, through: closed)
         switch running.step(machine, blocks: blocks) {
@@ -113,32 +112,25 @@ package struct MergeReader {
         case .more:
             scan = running
             return .more
-        case .done(let batch): return firstPage(of: batch, isFresh: true, machine)
+        case .done(let batch): return firstPage(of: batch, machine)
         case .historyGone: return .refused(.interrupted)
         }
     }
 
-    /// Before logic version 5, the freeze begins when all changes have fitted into a single page.
-    private mutating func firstPage(of batch: ChangeBatch, isFresh: Bool, _ machine: StateMachine)
-        -> Step
-    {
+    private mutating func firstPage(of batch: ChangeBatch, _ machine: StateMachine) -> Step {
         var first = batch
         first.cut(at: pageBytes)
         var next = position.moved(to: position.stage, version: first.through)
         if first.changes.count < batch.changes.count {
             unsent = batch
             unsent?.changes.removeFirst(first.changes.count)
-        } else if !batch.isCut, next.lifetimes != nil {
+        } else if !batch.isCut {
             next.stage = next.stage.needsFreeze ? .expiries : .lifetimes
-        } else if !batch.isCut, next.stage == .lastChanges {
-            next = MergePosition(stage: .expiries, version: .newest)
-        } else if !batch.isCut, isFresh {
-            next.stage = .lastChanges
         }
         return page(.items(first.changes.map(BackupItem.init)), next, machine)
     }
 
-    /// Continues the lifetimes of the values that the receiver has got since `after` (Rule M9).
+    /// Continues the lifetimes of the values that the receiver has got since `after` (Rule M8).
     private mutating func lifetimes(
         after: Timestamp, of machine: StateMachine, _ blocks: PinnedBlocks
     ) throws(KVError) -> Step {
@@ -190,23 +182,5 @@ package struct MergeReader {
         missing?.cut(at: pageBytes)
         next.stage = missing?.isCut == false ? .lastChanges : .changes
         return next
-    }
-
-    /// Continues all lifetimes of a merge that has begun before logic version 5.
-    private mutating func expiries(of machine: StateMachine, _ blocks: PinnedBlocks) throws(KVError)
-        -> Step
-    {
-        var request = BackupRequest(
-            .expiries, of: machine.bounds, after: nil, through: machine.lastVersion)
-        request.position = BackupPage.Position(row: position.key, version: position.version)
-        switch try machine.backupPage(request, blocks: blocks) {
-        case .needs(let read): return .needs(read)
-        case .ready(.failure): return .refused(.interrupted)
-        case .ready(.success(let found)):
-            let rest = found.position.map {
-                MergePosition(stage: .expiries, key: $0.row, version: $0.version)
-            }
-            return page(.items(found.items), rest ?? MergePosition(stage: .sessions), machine)
-        }
     }
 }

@@ -88,7 +88,9 @@ extension StateMachine {
             case .put(let value): store.writeLate(.user(item.key), value, at: item.version)
             case .delete:
                 store.writeLate(.user(item.key), nil, at: item.version)
-                if logic >= .combining { replaceExpiry(of: item.key, by: nil, at: version, run) }
+                if rules.endsTTLsOfMergedDeletions {
+                    replaceExpiry(of: item.key, by: nil, at: version, run)
+                }
             case .deleteRange(let end):
                 ranges.append((item.key, end ?? KeyInterval.aboveAllKeys, item.version))
             case .expiry(let due):
@@ -103,7 +105,7 @@ extension StateMachine {
         store.deleteLate(ranges)
     }
 
-    /// Records the lifetimes of values that earlier pages have brought (Rule M9).
+    /// Records the lifetimes of values that earlier pages have brought (Rule M8).
     ///
     /// If the value is gone, only the history gets a row: a backup may still lack the value.
     private func copy(_ lifetimes: [CopiedLifetime], at version: Timestamp, _ run: EntryRun) {

@@ -40,7 +40,7 @@ extension StateMachine {
     func refuseReusedKey(of command: Bytes, _ session: Session, client: Int, at version: Timestamp)
         throws(DecodingError) -> Outcome?
     {
-        guard session.lowWaterMark == WriteFingerprint.mark, logic >= .judging,
+        guard session.lowWaterMark == WriteFingerprint.mark, rules.refusesReusedKeys,
             let conflict = sessions.conflict(of: session, client: client),
             !transactions.contains(TransactionID(session))
         else { return nil }

@@ -137,8 +137,8 @@ struct SessionTable {
     ///
     /// - Parameter version: the version that the write would get, which is the log's time.
     /// - Complexity: at most one hash lookup if the write is the client's newest.
-    mutating func admit(_ session: Session, at version: Timestamp, logic: LogicVersion) -> Verdict {
-        if session.firstIssue > version, isTooEarly(session, at: version, logic: logic) {
+    mutating func admit(_ session: Session, at version: Timestamp, limitsLead: Bool) -> Verdict {
+        if session.firstIssue > version, isTooEarly(session, at: version, limitsLead: limitsLead) {
             reached(.sessionAhead)
             return .ahead
         }
@@ -172,10 +172,9 @@ struct SessionTable {
     }
 
     /// A table full of future writes would raise its floor above all present ones (Rule Q6).
-    private func isTooEarly(_ session: Session, at version: Timestamp, logic: LogicVersion) -> Bool
-    {
+    private func isTooEarly(_ session: Session, at version: Timestamp, limitsLead: Bool) -> Bool {
         if session.firstIssue > version.later(by: bounds.sessionAheadMax) { return true }
-        return logic >= .combining && isCrowded && !isPlanted(.sessionsUnshared)
+        return limitsLead && isCrowded && !isPlanted(.sessionsUnshared)
             && session.firstIssue > version.later(by: Self.crowdedAheadMax)
             && !hasOutcome(of: TransactionID(session))
     }

@@ -8,7 +8,7 @@ extension StateMachine {
     /// Returns the record for a range deletion that has run at `version`; nil if its outcome will do.
     func record(ofDeletion command: Bytes, at version: Timestamp) throws(DecodingError) -> Outcome?
     {
-        guard logic >= .combining, let range = try Self.operation(of: command).deletedRange,
+        guard rules.recordsDeletedRanges, let range = try Self.operation(of: command).deletedRange,
             !range.isEmpty
         else { return nil }
         return .rangesDeleted(version: version, [range])
@@ -32,7 +32,7 @@ extension StateMachine {
     /// Whether a repeated command must not get the tablet's vote, because a split has taken some of
     /// its keys. The client would take the vote for all that is known about these keys.
     func withholdsVote(from command: Bytes) throws(DecodingError) -> Bool {
-        guard logic >= .combining else { return false }
+        guard rules.withholdsSplitVotes else { return false }
         return !owns(try Self.operation(of: command))
     }
 

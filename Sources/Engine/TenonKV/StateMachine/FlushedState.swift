@@ -26,7 +26,7 @@ struct FlushedState {
     var merge = MergeState()
     /// Whether the replica knows that each expiry has its ``LifetimeRow`` (Rule S12).
     var isAdopted = false
-    /// Nil below logic version 7.
+    /// Nil below cluster version 7.
     var forgotten: ForgottenCommits?
     var logDigest: Digest
     /// The Raft group's membership. The state machine does not interpret these bytes.
@@ -37,9 +37,9 @@ struct FlushedState {
     private static let format: UInt16 = 2
     /// The flag of a record with a rules floor above 0.
     private static let rulesFloorFlag: UInt16 = 1
-    /// The flag of a tablet that has taken part in a merge, which needs logic version 4.
+    /// The flag of a tablet that has taken part in a merge, which needs cluster version 4.
     private static let mergeFlag: UInt16 = 0x100
-    /// The flag for ``isAdopted``, which needs logic version 5.
+    /// The flag for ``isAdopted``, which needs cluster version 5.
     private static let adoptedFlag: UInt16 = 0x200
     /// The flag of a record with ``forgotten``.
     private static let forgottenFlag: UInt16 = 0x800
@@ -73,7 +73,7 @@ struct FlushedState {
         sessionFloor = state.sessionFloor
         rulesFloor = state.rulesFloor
         merge = state.merge
-        isAdopted = state.expiries.isAdopted(under: state.logic)
+        isAdopted = state.expiries.isAdopted(under: state.rules)
         forgotten = state.transactions.forgottenToStore(under: state.logic)
         logDigest = state.logDigest
         self.configuration = configuration

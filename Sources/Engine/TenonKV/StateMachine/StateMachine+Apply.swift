@@ -53,7 +53,7 @@ extension StateMachine {
 
     private func begin(_ entry: Entry, _ reads: ReadSet) throws(KVError) -> PausedEntry {
         let batch = try checkedBatch(entry)
-        logic = batch.logicVersion
+        logic = batch.clusterVersion
         sessions.advance(to: batch.base)
         var run = EntryRun(reads: reads)
         run.reserve(batch.count)
@@ -71,7 +71,7 @@ extension StateMachine {
         return .done(run.outcomes)
     }
 
-    /// Decodes an entry's batch, and checks logic version and versions before the first effect
+    /// Decodes an entry's batch, and checks cluster version and versions before the first effect
     /// (Rules S1, S6).
     func checkedBatch(_ entry: Entry) throws(KVError) -> CommandBatch {
         let batch: CommandBatch
@@ -80,8 +80,8 @@ extension StateMachine {
         } catch {
             throw .corruptEntry(at: entry.index, error)
         }
-        guard batch.logicVersion <= .newest else {
-            throw .unknownLogicVersion(batch.logicVersion, at: entry.index)
+        guard batch.clusterVersion <= .newest else {
+            throw .unknownLogicVersion(batch.clusterVersion, at: entry.index)
         }
         guard batch.base > lastVersion else {
             let reason = "version \(batch.base) after \(lastVersion)"
@@ -125,11 +125,12 @@ extension StateMachine {
             run.append(outcome)
             return true
         }
-        switch run.verdict.take() ?? sessions.admit(session, at: version, logic: logic) {
+        let limitsLead = rules.limitsLeadOfSessions
+        switch run.verdict.take() ?? sessions.admit(session, at: version, limitsLead: limitsLead) {
         case .answered(.rangesDeleted(let earlier, let done), _):
             run.append(
                 try continueDeletion(command, of: session, after: done, earlier, at: version))
-        // A record from before logic version 5 does not name its part of the range (Rule M4).
+        // A record from before cluster version 5 does not name its part of the range (Rule M4).
         case .answered(.written(let first), _)
         where header.kind == .deleteRange && first < merge.lastVersion:
             run.append(.sessionExpired)
@@ -142,7 +143,7 @@ extension StateMachine {
                 run.append(.notRun(.outsideTablet))
                 break
             }
-            let bytesMax = logic == .migrated ? Int.max : configuration.entryAnswerBytesMax
+            let bytesMax = rules.boundsRepeatedAnswers ? configuration.entryAnswerBytesMax : .max
             run.append(repeated: outcome, bytes: bytes, atMost: bytesMax)
         case .duplicate:
             reached(.sessionDuplicateDropped)
@@ -150,7 +151,7 @@ extension StateMachine {
         case .expired:
             reached(.sessionExpired)
             run.append(.sessionExpired)
-        case .ahead where logic == .migrated:
+        case .ahead where !rules.postponesEarlyWrites:
             run.append(.refused(reason: "first issued ahead of the tablet's time"))
         // The table does not remember this write. A copy can still run once the tablet's time has
         // caught up. A client that took this outcome as final could write twice.
@@ -251,8 +252,7 @@ extension StateMachine {
 
     /// Whether all keys that `operation` names still belong to the tablet.
     func owns(_ operation: Operation) -> Bool {
-        // Release 0.1 accepted a range beyond the tablet, and deleted the part inside (Rule U2).
-        if logic == .migrated || isPlanted(.writesBehindSplit) { return true }
+        if !rules.checksBounds || isPlanted(.writesBehindSplit) { return true }
         do throws(CommandRefusal) {
             try StateMachine.check(operation, in: bounds)
             return true

@@ -8,7 +8,7 @@ package import TenonStore
 ///
 ///     key  4 · due 8 · recorded at 8 · place 2      value  expiry · (mark 1)
 ///
-/// From logic version 4 on, each expiry also has a ``LifetimeRow``, which the mark shows.
+/// From cluster version 4 on, each expiry also has a ``LifetimeRow``, which the mark shows.
 ///
 /// A value exists until a command of the leader deletes it. So all replicas lose the value at the
 /// same version, and reads need no clock.
@@ -63,14 +63,14 @@ extension StateMachine {
     ) {
         guard expiries.mayExist || expiry != nil else { return }
         var lifetime = isNew ? LifetimeRow(of: key, nil) : run.reads.lifetimeRow(of: key, in: store)
-        let old = exchange(&lifetime.expiry, with: logic >= .aging ? expiry : nil)
+        let old = exchange(&lifetime.expiry, with: rules.recordsTTLRows ? expiry : nil)
         if let old, old != expiry { store.delete(row(of: old), at: version) }
         if old != lifetime.expiry { write(lifetime, of: key, at: version) }
         guard let expiry else { return }
         var writer = ByteWriter(capacity: StateMachine.expiryFieldBytes + 1 + key.count)
         expiry.encode(to: &writer)
         expiries.noteRecorded(expiry, in: row(of: expiry))
-        if logic >= .aging { writer.flag(true) } else { expiries.noteOlderRow() }
+        if rules.recordsTTLRows { writer.flag(true) } else { expiries.noteOlderRow() }
         journal.note(expiry)
         store.put(row(of: expiry), Bytes(writer.take()), at: version)
     }
@@ -102,7 +102,7 @@ extension StateMachine {
     /// A locked value expires later. The open transaction relies on the value, and may write the
     /// key below this version.
     ///
-    /// From logic version 4 on, the command also tidies the other expiries that it names. It
+    /// From cluster version 4 on, the command also tidies the other expiries that it names. It
     /// removes those without a value in this tablet, and gives the rest their ``LifetimeRow``.
     func expire(_ named: [Expiry], at version: Timestamp, _ run: EntryRun) {
         for expiry in named where !merge.isInTransit(expiry.key) {
@@ -110,7 +110,7 @@ extension StateMachine {
             let isLocked = locks.isLocked(key) && !isPlanted(.expiryIgnoresLocks)
             if isLocked { reached(.expiryMetLock) }
             let ends = expiry.due <= version && !isLocked && !run.terms.isHeld
-            guard ends || logic >= .aging else { continue }
+            guard ends || rules.tidiesExpiries else { continue }
             let current = bounds.contains(key) ? run.reads.value(of: key, in: store) : nil
             let hasValue = current?.version == expiry.version
             if hasValue, !ends {
@@ -125,7 +125,7 @@ extension StateMachine {
         }
     }
 
-    /// Records an expiry of a merge from before logic version 5. All values are in the store.
+    /// Records an expiry of a merge from before cluster version 5. All values are in the store.
     ///
     /// If the value is gone, only the history gets the row: a backup may still lack the value.
     func adopt(_ expiry: Expiry, at version: Timestamp, _ run: EntryRun) {
@@ -185,7 +185,7 @@ extension StateMachine {
         return true
     }
 
-    /// Returns the next expiries that are older than logic version 4, or whose keys a split has
+    /// Returns the next expiries that are older than cluster version 4, or whose keys a split has
     /// given to another tablet. Returns them again until a command `expire` has tidied them.
     ///
     /// - Throws: `damagedState` if a row is not valid.

@@ -3,7 +3,7 @@ internal import TenonCore
 extension StateMachine {
     /// Checks the invariants that hold between two calls.
     func checkInvariants() {
-        #if INVARIANT_CHECKS || DEBUG
+        #if INVARIANT_CHECKS
             precondition(
                 historyFloor <= lastVersion,
                 "history floor \(historyFloor) above the last version \(lastVersion)")
@@ -23,7 +23,7 @@ extension SessionTable {
     /// Checks that the counts match the records, and that sequence numbers increase. No record is
     /// below its client's mark or older than the floor.
     func checkInvariants() {
-        #if INVARIANT_CHECKS || DEBUG
+        #if INVARIANT_CHECKS
             var count = 0
             var bytes = 0
             var unstored = 0

@@ -57,8 +57,8 @@ extension StateMachine {
         } catch {
             throw .corruptEntry(at: entry.index, error)
         }
-        guard split.logicVersion <= .newest else {
-            throw .unknownLogicVersion(split.logicVersion, at: entry.index)
+        guard split.clusterVersion <= .newest else {
+            throw .unknownLogicVersion(split.clusterVersion, at: entry.index)
         }
         guard canSplit(split) else { return }
         lastSplit = CommittedSplit(split, at: entry.index, entry.term, upper: bounds.upper)

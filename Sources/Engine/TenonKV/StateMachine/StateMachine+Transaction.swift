@@ -19,8 +19,7 @@ extension StateMachine {
         }
         let then = planIfSucceeding(transaction, sharing: verdict, at: version, run)
         let plan = then ?? plan(transaction.else, at: version, run)
-        // In a full entry, release 0.1 also refused steps that return no value (Rule U2).
-        let isStrict = logic == .migrated && plan.answers.count > 0
+        let isStrict = !rules.allowsEmptyAnswersInFullEntry && plan.answers.count > 0
         if let refusal = refusal(ofAnswers: plan.answers.bytes, run, evenIfEmpty: isStrict) {
             return refusal
         }

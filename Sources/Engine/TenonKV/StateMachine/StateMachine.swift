@@ -38,7 +38,8 @@ package final class StateMachine {
 
         package init() {}
 
-        /// All bounds in a fixed order. A change of a default needs a new logic version (Rule S6).
+        /// All bounds in a fixed order. A change of a default needs a new cluster version (Rule
+        /// S6).
         package var bounds: [UInt64] {
             [
                 sessionWindow.nanoseconds, sessionAheadMax.nanoseconds, UInt64(sessionsMax),
@@ -105,8 +106,8 @@ package final class StateMachine {
     /// The last writes of a merge's source. Like ``changes``, they have no influence on the state.
     var journal = MergeJournal()
 
-    /// The logic version of the entry that is being applied, or was applied last (Rule S6).
-    package internal(set) var logic = LogicVersion.first
+    /// The cluster version of the entry that is being applied, or was applied last (Rule S6).
+    package internal(set) var logic = ClusterVersion.first
     var sessions: SessionTable
     var transactions: TransactionTable
     /// Memory for the text of a shared sum.

@@ -36,7 +36,7 @@ package struct AdjustingPrepare {
         guard !shares.isEmpty, shares.allSatisfy({ bounds.contains($0.key) }) else { return nil }
         return CheckedCommand(
             session: command.session, keysRead: shares.map { KeyRead($0.key, for: .answer) },
-            participants: header.participants, logicVersion: .aging)
+            participants: header.participants)
     }
 
     /// Decodes the unread bytes of `body`. Returns nil for any other command, and for damage.

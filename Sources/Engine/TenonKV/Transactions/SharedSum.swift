@@ -52,7 +52,7 @@ struct SharedSum {
         }
     }
 
-    /// The largest number of holders. A change needs a new logic version (Rule S6).
+    /// The largest number of holders. A change needs a new cluster version (Rule S6).
     private static let holdersMax = 1_024
 
     /// The holder with the lowest vote. Most pools have no other holder, and allocate nothing.

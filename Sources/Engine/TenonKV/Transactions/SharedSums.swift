@@ -36,7 +36,7 @@ struct SharedSums {
     }
 
     /// The size of all holders and waiting amounts from which no transaction joins a pool. One
-    /// command may have to write all amounts. A change needs a new logic version (Rule S6).
+    /// command may have to write all amounts. A change needs a new cluster version (Rule S6).
     private static let bytesMax = 2 << 20
     /// The bytes that count for a holder or an amount, besides its key.
     private static let overheadBytes = 64

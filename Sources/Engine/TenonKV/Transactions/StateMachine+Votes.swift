@@ -123,7 +123,7 @@ extension StateMachine {
         events.append(.voted(open.header, open.vote))
         var vote = Vote(
             tablet: tablet, among: open.header.participants, open.vote, results: results)
-        if logic >= .combining { vote.listVoters() }
+        if rules.listsVoters { vote.listVoters() }
         return .voted(vote)
     }
 
@@ -189,7 +189,7 @@ extension StateMachine {
         guard !transactions.contains(header.id) else { return }
         let session = header.session
         // A no vote frees the locks in other tablets, so even a crowded table takes it.
-        switch sessions.admit(session, at: version, logic: .first) {
+        switch sessions.admit(session, at: version, limitsLead: false) {
         case .ahead: return
         case .run(let client) where isPlanted(.sessionForgetsNo):
             sessions.forgo(session, client: client)

@@ -16,7 +16,7 @@ internal import TenonStore
 struct TransactionTable {
     typealias Commit = (header: TransactionHeader, decision: Decision)
 
-    /// The bounds for open transactions. A change needs a new logic version (Rule S6).
+    /// The bounds for open transactions. A change needs a new cluster version (Rule S6).
     private static let openMax = 10_000
     private static let openBytesMax = 64 << 20
     private static let openRangesMax = 1_024
@@ -27,7 +27,7 @@ struct TransactionTable {
     private(set) var commits = SlotTable<TransactionID, Commit>()
     private(set) var locks = LockTable()
     private(set) var forgotten = ForgottenCommits()
-    /// Whether a flush record has had ``forgotten``, which proves logic version 7.
+    /// Whether a flush record has had ``forgotten``, which proves cluster version 7.
     private var hasStoredForgotten = false
     private var openBytes = 0
     /// The transactions whose rows in the store the next flush replaces or deletes.
@@ -55,8 +55,8 @@ struct TransactionTable {
         open.slot(of: id).map { open[$0].vote.version }
     }
 
-    /// Decides the shares of a new transaction. Returns nil if the transaction must wait. The method
-    /// is mutating, because the compiler would otherwise copy the table for the call.
+    /// Decides the shares of a new transaction. Returns nil if the transaction must wait. The
+    /// method is mutating, because the compiler would otherwise copy the table for the call.
     mutating func decide(
         _ shares: consuming [Share], of id: TransactionID, begin: (Bytes) -> SharedSums.Start
     ) -> ShareVerdict? {
@@ -95,7 +95,8 @@ struct TransactionTable {
         end(transaction.shares, of: id, at: version, write: write)
     }
 
-    /// Ends shares like ``SharedSums/end(_:of:at:write:)``, and notes the rows that have their amounts.
+    /// Ends shares like ``SharedSums/end(_:of:at:write:)``, and notes the rows that have their
+    /// amounts.
     mutating func end(
         _ shares: [Share], of id: TransactionID?, at version: Timestamp?, write: SharedSums.Writer
     ) {
@@ -112,8 +113,8 @@ struct TransactionTable {
         noteChange(of: id)
     }
 
-    /// Returns the forgotten commits for a flush record; nil below logic version 7.
-    func forgottenToStore(under logic: LogicVersion) -> ForgottenCommits? {
+    /// Returns the forgotten commits for a flush record; nil below cluster version 7.
+    func forgottenToStore(under logic: ClusterVersion) -> ForgottenCommits? {
         hasStoredForgotten || logic >= .safeDefaults ? forgotten : nil
     }
 

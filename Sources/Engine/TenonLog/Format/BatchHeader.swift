@@ -34,7 +34,7 @@ internal import TenonCore
 /// its record list if its body is damaged (Rule L8).
 ///
 /// All integers are little-endian. A new version of this header also needs a new version of the
-/// segment header, or a logic version in the folder (Rule U1). Older software refuses those, but
+/// segment header, or a cluster version in the folder (Rule U1). Older software refuses those, but
 /// would take an unknown batch header for a torn write.
 struct BatchHeader: Hashable, Sendable {
     /// The compression of the body.

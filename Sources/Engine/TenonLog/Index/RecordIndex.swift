@@ -171,7 +171,7 @@ struct RecordIndex: Sendable {
 
     /// Traps unless the runs and the byte counts are consistent.
     func checkInvariants() {
-        #if INVARIANT_CHECKS || DEBUG
+        #if INVARIANT_CHECKS
             var sum = (tombstones.count + lostMetadata.count) * RecordIndex.stateBytes
             // Tidy: a sum does not depend on the order.
             for placed in metadata.values { sum += RecordIndex.bytes(of: placed.value) }

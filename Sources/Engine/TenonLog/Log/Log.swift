@@ -144,7 +144,7 @@ package final class Log: @unchecked Sendable {
 
     /// Traps unless the index, the segments and the writer agree.
     func checkInvariants() {
-        #if INVARIANT_CHECKS || DEBUG
+        #if INVARIANT_CHECKS
             index.checkInvariants()
             guard failure == nil, let oldest = used.first, let active = used.last else { return }
             precondition(

@@ -1,3 +1,5 @@
+import TenonNodeSettings
+
 /// The sizes of the block cache and of the ``WriteMemory`` beside the *replica memory*: table
 /// indexes, sessions and recent changes for watches.
 ///
@@ -13,8 +15,10 @@ struct MemoryShares {
     private static let steps = 1_024
 
     init(_ configuration: NodeConfiguration, replicaBytes: Int) {
-        let (cache, write) = (configuration.blockCacheBytes, configuration.writeMemoryBytesMax)
-        let (cacheStep, writeStep) = (cache / Self.steps, write / Self.steps)
+        let cache = configuration.blockCacheBytes
+        let write = configuration.writeMemoryBytesMax
+        let cacheStep = cache / Self.steps
+        let writeStep = write / Self.steps
         let step = max(1, cacheStep + writeStep)
         let needed = max(0, replicaBytes - configuration.replicaMemoryBytes)
         let count = min((needed + step - 1) / step, Self.steps / 4 * 3)

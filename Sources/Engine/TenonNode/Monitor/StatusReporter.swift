@@ -1,32 +1,62 @@
+import TenonControl
 import TenonCore
+import TenonDataDirectory
 import TenonLog
+import TenonNodeLoop
+import TenonNodeSettings
+import TenonPeers
+import TenonReplica
+import TenonReplicaHost
+import TenonRequestGate
 import TenonStore
+import TenonWaiting
 import TenonWire
 
 /// Collects the state of all components, for `tenon status`, the console and the metrics.
-final class StatusReporter: NodeComponent {
+final class StatusReporter {
+    private let loop: NodeLoop
+    private let configuration: NodeConfiguration
+    private let peers: Peers
+    private let gate: RequestGate
+    private let host: ReplicaHost
+    private let control: Control
+    private let monitor: NodeMonitor
+
     /// The age of an unfinished write of the log from which the status warns.
     private static let stallWarningAge = TimeSpan.seconds(3)
+
+    init(
+        _ loop: NodeLoop, _ peers: Peers, _ gate: RequestGate, _ host: ReplicaHost,
+        _ control: Control, _ monitor: NodeMonitor
+    ) {
+        self.loop = loop
+        configuration = loop.configuration
+        self.peers = peers
+        self.gate = gate
+        self.host = host
+        self.control = control
+        self.monitor = monitor
+    }
 
     /// Returns the state of this node, without a visit to any tablet. The figures of a replica can
     /// be a second old.
     ///
     /// - Complexity: O(keyspaces + nodes).
     func reading(now: Instant) -> NodeReading {
-        var metrics = owner.monitor.metrics
+        var metrics = monitor.metrics
         metrics.keyspaces = gate.meter.keyspaces.filter { !$0.name.isEmpty }
         metrics.peerMessagesSent = peers.sentMessageCount
-        metrics.archiveBytes = UInt64(owner.snapshots.archive.bytes)
-        metrics.archiveBytesSent = owner.snapshots.catchUps.sentBytes
+        metrics.archiveBytes = UInt64(host.snapshots.archive.bytes)
+        metrics.archiveBytesSent = host.snapshots.catchUps.sentBytes
         metrics.applies = gate.meter.applies
         metrics.requestsWaiting = gate.memory.requestCount
         metrics.requestBytes = gate.memory.requestBytes
         metrics.requestMemoryBytesMax = configuration.requestBytesMax + configuration.answerBytesMax
         gate.admission.report(to: &metrics)
-        metrics.snapshotChunksPaced = owner.snapshots.pace.pacedChunks
+        metrics.snapshotChunksPaced = host.snapshots.pace.pacedChunks
         return NodeReading(
-            summary: summary(now: now), replicas: census.figures, metrics: metrics,
-            directory: cluster.directory)
+            summary: summary(now: now), replicas: host.census.figures, metrics: metrics,
+            directory: loop.cluster.directory)
     }
 
     /// Returns the state and the counters of this node, for `tenon status`.
@@ -34,7 +64,7 @@ final class StatusReporter: NodeComponent {
     /// - Complexity: O(tablets).
     func status(now: Instant) -> NodeStatus {
         var status = summary(now: now)
-        status.add(tablets.all.map(\.figures))
+        status.add(host.tablets.all.map(\.status.figures))
         status.clientProtocol = gate.oldestProtocol
         return status
     }
@@ -42,12 +72,12 @@ final class StatusReporter: NodeComponent {
     /// Returns the status without the working replicas and their part of the counters.
     private func summary(now: Instant) -> NodeStatus {
         var status = NodeStatus(
-            node: id, name: configuration.name, cluster: peers.identity.cluster,
+            node: loop.id, name: configuration.name, cluster: peers.identity.cluster,
             boot: peers.identity.boot,
             epoch: peers.identity.epoch, state: stateName)
         status.uptimeMilliseconds = UInt64(now.since(loop.schedule.started).wholeMilliseconds)
-        status.programLogic = configuration.logicVersions.upperBound
-        status.folderLogic = peers.identity.logicVersion
+        status.programLogic = configuration.clusterVersions.upperBound
+        status.folderLogic = peers.identity.clusterVersion
         status.counters = loop.counters
         status.counters.logSyncs = UInt64(loop.log.status.syncs)
         status.counters.logBytesWritten = UInt64(loop.log.status.bytesWritten)
@@ -55,41 +85,41 @@ final class StatusReporter: NodeComponent {
         status.counters.logSegmentsUsed = UInt64(loop.log.status.segmentsUsed)
         status.counters.logSegmentsTotal = UInt64(loop.log.status.segmentsReserved)
         status.counters.operations = gate.meter.operations
-        status.counters.predictedFailure = owner.monitor.isAiling(id) ? 1 : 0
-        status.warn(.predictedFailure, owner.monitor.forecastWarning)
+        status.counters.predictedFailure = control.health.isAiling(loop.id) ? 1 : 0
+        status.warn(.predictedFailure, control.health.forecastWarning)
         status.warn(.diskFull, diskWarning)
         status.warn(.diskStalled, stallWarning(now: now))
         status.warn(.memory, memoryWarning)
-        status.problems += owner.keys.warnings
-        for text in cluster.ruleWarnings { status.warn(.acknowledgement, text) }
-        status.encryption = owner.keys.encryptionStatus
-        status.masterKey = owner.keys.vault?.health
-        status.counters.diskReserveBytes = UInt64(space.reserve.bytes)
-        status.counters.diskShort = space.reserve.isShort ? 1 : 0
-        status.counters.replicaMemoryBytes = UInt64(census.replicaMemoryBytes)
+        status.problems += control.keys.warnings
+        for text in loop.cluster.ruleWarnings { status.warn(.acknowledgement, text) }
+        status.encryption = control.keys.encryptionStatus
+        status.masterKey = control.keys.masterKeyHealth
+        status.counters.diskReserveBytes = UInt64(host.space.reserve.bytes)
+        status.counters.diskShort = host.space.reserve.isShort ? 1 : 0
+        status.counters.replicaMemoryBytes = UInt64(host.census.replicaMemoryBytes)
         status.counters.memoryExcessBytes = UInt64(
-            owner.monitor.memoryShares.excessBytes(withWrites: space.writeMemoryBytes))
-        status.unreadyReasons = owner.monitor.unreadyReasons(now: now)
+            monitor.memoryShares.excessBytes(withWrites: host.space.writeMemoryBytes))
+        status.unreadyReasons = monitor.unreadyReasons(now: now)
         status.httpOrigin = configuration.httpOrigin
-        status.counters.damagedEntries = owner.replicas.inventory.lostEntryCount
-        status.counters.cacheHits = UInt64(owner.replicas.opening.cache.hits)
-        status.counters.cacheMisses = UInt64(owner.replicas.opening.cache.misses)
+        status.counters.damagedEntries = host.replicas.inventory.lostEntryCount
+        status.counters.cacheHits = UInt64(host.replicas.opening.cache.hits)
+        status.counters.cacheMisses = UInt64(host.replicas.opening.cache.misses)
         status.counters.answerBytes = UInt64(gate.memory.answerBytes)
-        status.counters.writeMemoryBytes = UInt64(space.writeMemoryBytes)
-        status.clock = clock.status(now: now)
-        access.reportAccess(in: &status, now: now)
-        status.problems += gate.admission.quotas.warnings(in: cluster.directory)
+        status.counters.writeMemoryBytes = UInt64(host.space.writeMemoryBytes)
+        status.clock = loop.clock.status(now: now)
+        gate.access.reportAccess(in: &status, now: now)
+        status.problems += gate.admission.quotas.warnings(in: loop.cluster.directory)
         status.peers = peers.status(now: now)
-        for id in owner.replicas.inventory.damaged.keys.sorted() {
+        for id in host.replicas.inventory.damaged.keys.sorted() {
             var damaged = NodeStatus.Tablet(tablet: id, role: "quarantined")
-            damaged.health = owner.replicas.inventory.damaged[id] ?? "damaged"
+            damaged.health = host.replicas.inventory.damaged[id] ?? "damaged"
             status.tablets.append(damaged)
         }
         return status
     }
 
     private var diskWarning: String? {
-        guard space.reserve.isShort else { return nil }
+        guard host.space.reserve.isShort else { return nil }
         return "the disk of \(configuration.name) has less than its reserve, so the node takes "
             + "only reads and deletes: delete data, or enlarge the disk"
     }
@@ -103,14 +133,14 @@ final class StatusReporter: NodeComponent {
     }
 
     private var memoryWarning: String? {
-        guard owner.monitor.memoryShares.excessBytes > 0 else { return nil }
+        guard monitor.memoryShares.excessBytes > 0 else { return nil }
         return "the table indexes and sessions of \(configuration.name) do not fit into its "
             + "memory budget, so it refuses most writes: raise --memory-bytes, or add nodes"
     }
 
     private var stateName: String {
         if loop.isStopping { return "stopping" }
-        return isFormed ? "serving" : "forming"
+        return peers.isFormed ? "serving" : "forming"
     }
 
     /// Returns the status as far as a caller may see it.
@@ -119,14 +149,14 @@ final class StatusReporter: NodeComponent {
     /// right to scan a tablet, the caller gets a digest that it can only compare between replicas.
     func status(for caller: Caller, now: Instant) -> NodeStatus {
         var status = status(now: now)
-        for (place, shown) in status.tablets.enumerated() where shown.contentDigest != 0 {
-            if let tablet = tablets.peek(shown.tablet),
+        for (index, shown) in status.tablets.enumerated() where shown.contentDigest != 0 {
+            if let tablet = host.tablets.peek(shown.tablet),
                 caller.mayScan(tablet.bounds, in: tablet.keyspace)
             {
                 continue
             }
-            status.tablets[place].contentDigest = SipHash.hash(
-                shown.contentDigest, key: access.rules.auditSecret)
+            status.tablets[index].contentDigest = SipHash.hash(
+                shown.contentDigest, key: gate.access.rules.auditSecret)
         }
         return status
     }

@@ -1,4 +1,13 @@
+import TenonControl
 package import TenonCore
+import TenonDataDirectory
+package import TenonNodeLoop
+import TenonPeerWire
+import TenonPeers
+import TenonReplica
+import TenonReplicaHost
+package import TenonRequestGate
+import TenonWaiting
 package import TenonWire
 
 /// The events that the server and the simulator report between two turns.
@@ -57,7 +66,7 @@ extension Node {
 
     /// Handles a frame of an accepted peer. An unreadable frame closes the link.
     package func received(_ frame: Frame, from node: NodeID, _ stream: PeerStream, now: Instant) {
-        peers.received(frame, from: node, stream, now: now)
+        peers.received(frame, from: node, stream, to: router, now: now)
     }
 
     /// Notes that a link from this node to a peer is up. The peer may have restarted, so it learns
@@ -66,15 +75,14 @@ extension Node {
         peers.linkUp(node, stream)
         switch stream {
         case .consensus:
-            keys.tellOfEncryption(node)
+            control.keys.tellOfEncryption(node)
             peers.tell(.haveDirectory(cluster.directory.version), to: node)
             gate.access.copy.announceSoon()
-            holds.tellAll(to: node, now: now)
-            merges.tellBans(to: node, now: now)
-            comparisons.tellUndecided(to: node)
-            snapshots.incoming.tellProgress(to: node)
+            host.holds.tellAll(to: node, now: now)
+            host.comparisons.tellUndecided(to: node)
+            host.snapshots.incoming.tellProgress(to: node)
             peers.askAboutPeers()
-        case .bulk: snapshots.outgoing.linkUp(node)
+        case .bulk: host.snapshots.outgoing.linkUp(node)
         }
         clock.askSoon()
         loop.schedule.wantRounds()
@@ -89,10 +97,10 @@ extension Node {
     ) {
         let hasEnded = peers.linkDown(node, stream, problem: problem, isReset: isReset)
         if stream == .bulk {
-            snapshots.outgoing.linkDown(node)
-            snapshots.incoming.linkDown(node)
+            host.snapshots.outgoing.linkDown(node)
+            host.snapshots.incoming.linkDown(node)
         }
-        if hasEnded, isFormed { elections.processEnded(on: node, now: now) }
+        if hasEnded, isFormed { host.elections.processEnded(on: node, now: now) }
     }
 
     /// Notes how many bytes for a peer the server still holds, because the socket has not taken
@@ -107,7 +115,7 @@ extension Node {
     package func logFinished(_ result: LogResult, now: Instant) {
         monitor.observe(result, now: now)
         let outcome = loop.log.finished(result, now: now)
-        space.noteLogDamage()
+        host.space.noteLogDamage()
         switch outcome {
         case .written(let completions, let hasSpaceAgain):
             if hasSpaceAgain { loop.notice(.info, .logFreed, "the log has room again") }
@@ -128,8 +136,8 @@ extension Node {
             tablets.persisted(ticket, of: completion.tablet, now: now) {
                 _ = peers.send($0, to: $1)
             }
-        case .replicaRemoved: replicas.removeFolder(ofReplicaIn: completion.tablet)
-        case .newTabletRecorded: splits.newTabletRecorded(of: completion.tablet)
+        case .replicaRemoved: host.replicas.removeFolder(ofReplicaIn: completion.tablet)
+        case .newTabletRecorded: host.splits.newTabletRecorded(of: completion.tablet)
         }
     }
 
@@ -140,35 +148,47 @@ extension Node {
         switch loop.finish(job) {
         case .tablet(let id, let replica, let job):
             guard let tablet = tablets.prepare(id), tablet.replica == replica else { return }
-            if job == .directoryBlocks { directory.resumeScan(after: outcome) }
+            if job == .directoryBlocks { control.directory.resumeScan(after: outcome) }
             if job == .mergeBlocks, case .blocks(let loaded) = outcome {
-                merges.resumeSender(of: id, with: loaded)
+                host.merges.resumeSender(of: id, with: loaded)
             }
-            var output = TabletOutput()
-            tablet.finished(job, outcome, now: now, into: &output)
-            visits.take(output, of: tablet)
-        case .measureDisk: space.diskMeasured(outcome)
-        case .keys(let job): keys.finished(job, outcome, now: now)
-        case .saveDirectory: directory.saved(outcome)
-        case .saveRules: rules.saved(outcome, now: now)
+            visits.finished(job, outcome, of: tablet, now: now)
+        case .measureDisk: host.space.diskMeasured(outcome)
+        case .keys(let job): control.keys.finished(job, outcome, now: now)
+        case .saveDirectory: control.directory.saved(outcome)
+        case .saveRules: control.rules.saved(outcome, now: now)
         case .openReplica(let record, let isRecorded):
-            replicas.opened(record, isRecorded: isRecorded, outcome, now: now)
+            replicaOpened(record, isRecorded: isRecorded, outcome, now: now)
         case .saveIdentity(let identity):
             if case .fileFailure(let error) = outcome {
                 loop.effects.halt = "the node's identity cannot be written: \(error)"
             } else {
                 peers.identitySaved(identity, now: now)
             }
-        case .snapshotSend(let key): snapshots.outgoing.jobFinished(key, outcome, now: now)
-        case .snapshotReceive(let key): snapshots.incoming.jobFinished(key, outcome, now: now)
-        case .archiveChange: snapshots.archive.changed(outcome)
-        case .archiveRead(let node): snapshots.catchUps.jobFinished(for: node, outcome, now: now)
-        case .slicesEnded(let folder, let id): replicas.removeFolderInBulkLane(folder, of: id)
+        case .snapshotSend(let key): host.snapshots.outgoing.jobFinished(key, outcome, now: now)
+        case .snapshotReceive(let key): host.snapshots.incoming.jobFinished(key, outcome, now: now)
+        case .archiveChange: host.snapshots.archive.changed(outcome)
+        case .archiveRead(let node):
+            host.snapshots.catchUps.jobFinished(for: node, outcome, now: now)
+        case .slicesEnded(let folder, let id): host.folders.removeInBulkLane(folder, of: id)
         case .cleanUp, .deleteFolder:
             if case .fileFailure(let error) = outcome {
                 loop.notice(.warning, .fileFailed, "\(error)")
             }
         }
+    }
+
+    /// - Parameter isRecorded: whether a split has made the replica.
+    private func replicaOpened(
+        _ record: ReplicaRecord, isRecorded: Bool, _ outcome: JobOutcome, now: Instant
+    ) {
+        let isOpen = host.replicas.opened(
+            record, isRecorded: isRecorded, outcome, priority: control.leadership.priority, now: now
+        )
+        guard isOpen, isRecorded, let early = host.splits.newTabletOpened(record.tablet) else {
+            return
+        }
+        visits.step(early.message, from: early.sender, now: now)
     }
 
     // MARK: Stopping
@@ -178,7 +198,7 @@ extension Node {
     /// node has taken.
     package func prepareToStop(now: Instant) {
         loop.isStopping = true
-        leadership.handOverAll(now: now)
+        control.leadership.handOverAll(now: now)
     }
 
     /// Saves that the folder is outdated, or that a recovery has continued without this node. The

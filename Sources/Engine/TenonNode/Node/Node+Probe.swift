@@ -1,8 +1,16 @@
+import TenonControl
 package import TenonCore
+import TenonDataDirectory
 package import TenonDirectory
 package import TenonKV
 import TenonLog
+import TenonNodeLoop
+package import TenonPeerWire
+import TenonPeers
 package import TenonRaft
+package import TenonReplica
+import TenonReplicaHost
+import TenonRequestGate
 package import TenonStore
 import TenonWire
 
@@ -39,7 +47,7 @@ extension Node {
     /// if this node does not lead the tablet.
     package func followerSummary(of tablet: TabletID) -> String {
         guard let tablet = tablets.peek(tablet), tablet.isLeader else { return "" }
-        return " (\(tablet.probeFollowers))"
+        return " (\(tablet.inspection.probeFollowers))"
     }
 
     /// Returns the idle groups that `node` leads and this node follows, as this node sees them.
@@ -61,7 +69,7 @@ extension Node {
     }
 
     /// The bytes of all memtables, and of all log entries in memory.
-    package var probeWriteMemoryBytes: Int { space.writeMemoryBytes }
+    package var probeWriteMemoryBytes: Int { host.space.writeMemoryBytes }
 
     /// Whether all records that this node has given to its log are durable.
     package var probeIsLogDrained: Bool { loop.log.isDrained }
@@ -72,35 +80,33 @@ extension Node {
     /// The number of open tablets. A tablet that was damaged at the node's start is not open.
     package var probeCount: Int { tablets.count }
 
-    package func probeID(_ place: Int) -> TabletID { tablets.all[place].id }
+    package func probeID(_ index: Int) -> TabletID { tablets.all[index].id }
 
-    /// Returns the store of the tablet at `place`, which the caller may only read.
-    package func probeStore(_ place: Int) -> Store { tablets.all[place].probeStore }
+    /// Returns the store of the tablet at `index`, which the caller may only read.
+    package func probeStore(_ index: Int) -> Store { tablets.all[index].inspection.probeStore }
 
-    /// Returns the state of the tablet at `place`. - Complexity: O(1).
-    package func probe(_ place: Int) -> TabletProbe {
-        let tablet = tablets.all[place]
-        let snapshot = snapshots.incoming.transfers.first {
-            $0.key.tablet == tablet.id && $0.isInstallStarted
-        }
-        return tablet.probe(installing: snapshot?.manifest.flush.index)
+    /// Returns the state of the tablet at `index`. - Complexity: O(1).
+    package func probe(_ index: Int) -> TabletProbe {
+        let tablet = tablets.all[index]
+        return tablet.inspection.probe(
+            installing: host.snapshots.incoming.installingIndex(of: tablet.id))
     }
 
-    /// Returns the newest configuration that the replica at `place` knows to be committed.
-    package func probeCommittedMembership(_ place: Int) -> Membership {
-        tablets.all[place].probeCommittedMembership
+    /// Returns the newest configuration that the replica at `index` knows to be committed.
+    package func probeCommittedMembership(_ index: Int) -> Membership {
+        tablets.all[index].inspection.probeCommittedMembership
     }
 
     /// Returns the work that the replica of a tablet must still finish by itself, as a text.
     package func probeUnfinishedWork(of id: TabletID) -> String? {
-        tablets.peek(id)?.probeUnfinishedWork
+        tablets.peek(id)?.inspection.probeUnfinishedWork
     }
 
     /// The tablets of dropped keyspaces and the merged tablets, as far as this node knows.
     package var probeDropped: [TabletID] {
         let directory = cluster.directory
         let dropped = directory.keyspaces.filter(\.isDropped).map(\.id)
-        let merged = control.controller.state.merges.compactMap(\.retired?.id)
+        let merged = control.replica.state.merges.compactMap(\.retired?.id)
         if dropped.isEmpty { return merged }
         return merged + directory.tablets.filter { dropped.contains($0.keyspace) }.map(\.id)
     }
@@ -108,7 +114,9 @@ extension Node {
     /// Returns the term in which this node may serve reads of a tablet by its lease, without a
     /// heartbeat round (Rule C3); nil without a lease.
     package func probeLease(of tablet: TabletID, at now: Instant) -> Term? {
-        guard let tablet = tablets.peek(tablet), tablet.probeLease(at: now) else { return nil }
+        guard let tablet = tablets.peek(tablet), tablet.inspection.probeLease(at: now) else {
+            return nil
+        }
         return tablet.term
     }
 
@@ -124,37 +132,39 @@ extension Node {
     package var probeRules: RulesProbe {
         RulesProbe(
             saved: gate.access.copy.savedVersion, hasDirectory: tablets.peek(.directory) != nil,
-            proposedFloors: tablets.all.filter { $0.rulesFloor > $0.appliedRulesFloor }.map {
-                ($0.id, $0.rulesFloor, $0.membership)
+            proposedFloors: tablets.all.filter {
+                $0.status.rulesFloor > $0.status.appliedRulesFloor
+            }.map {
+                ($0.id, $0.status.rulesFloor, $0.membership)
             })
     }
 
     /// The unfinished merges, if this node leads the directory.
     package var probeMerges: [MergeRecord] {
-        directory.led == nil ? [] : control.controller.state.merges
+        control.replica.led == nil ? [] : control.replica.state.merges
     }
 
     /// Returns the stage of the page that this node wants next as the leader of a receiver.
     package func probeMergeStage(of id: TabletID) -> MergePosition.Stage? {
-        merges.receivers[id]?.stage
+        host.merges.receivers[id]?.stage
     }
 
     /// The unfinished splits, if this node leads the directory; empty on other nodes.
     package var probeSplits: [TabletSplit] {
-        directory.led == nil ? [] : control.controller.state.splits
+        control.replica.led == nil ? [] : control.replica.state.splits
     }
 
-    /// Returns the term of an entry in the log of the tablet at `place`; nil if the log does not
+    /// Returns the term of an entry in the log of the tablet at `position`; nil if the log does not
     /// have the entry.
-    package func probeTerm(_ place: Int, at index: LogIndex) -> Term? {
-        tablets.all[place].probeTerm(at: index)
+    package func probeTerm(_ position: Int, at index: LogIndex) -> Term? {
+        tablets.all[position].inspection.probeTerm(at: index)
     }
 
-    /// Calls `body` with each log digest after `index` that the tablet at `place` remembers, newest
+    /// Calls `body` with each log digest after `index` that the tablet at `position` remembers, newest
     /// first.
     package func probeDigests(
-        _ place: Int, after index: LogIndex, _ body: (LogIndex, UInt64) -> Void
+        _ position: Int, after index: LogIndex, _ body: (LogIndex, UInt64) -> Void
     ) {
-        tablets.all[place].probeDigests(after: index, body)
+        tablets.all[position].inspection.probeDigests(after: index, body)
     }
 }

@@ -1,4 +1,10 @@
+import TenonControl
 package import TenonCore
+import TenonNodeLoop
+import TenonPeers
+import TenonReplica
+import TenonReplicaHost
+import TenonRequestGate
 package import TenonWire
 
 /// The state and the services of a node that only its server needs.
@@ -12,7 +18,7 @@ extension Node {
     /// Whether this node leads no tablet.
     package var leadsNothing: Bool { !tablets.all.contains(where: \.isLeader) }
     /// The disk space that deletes may need, in bytes (Rule L6).
-    package var diskReserveBytes: Int { space.reserve.bytes }
+    package var diskReserveBytes: Int { host.space.reserve.bytes }
     /// The time of the cluster; nil while unknown (Rule S2).
     package var clusterTime: WallTime? { clock.runningTime }
 
@@ -26,7 +32,7 @@ extension Node {
     package func unreadyReasons(now: Instant) -> [String] { monitor.unreadyReasons(now: now) }
 
     /// Returns this node's copy of the directory, with the leaders as far as the node knows them.
-    package func describe() -> Directory { directory.describe() }
+    package func describe() -> Directory { control.directory.describe() }
 
     /// Notes a turn of the event loop, which only the server can measure.
     package func observe(turn span: TimeSpan, cpuMicroseconds: UInt64, bytesSent: Int) {
@@ -75,13 +81,13 @@ extension Node {
     // MARK: Keys
 
     /// The progress of encryption; nil if the node has no master key.
-    package var encryptionStatus: EncryptionStatus? { keys.encryptionStatus }
+    package var encryptionStatus: EncryptionStatus? { control.keys.encryptionStatus }
 
     /// Answers ``SecurityRequest/checkMasterKey``.
-    package func checkMasterKey() -> Answer { keys.checkMasterKey() }
+    package func checkMasterKey() -> Answer { control.keys.checkMasterKey() }
 
     /// Returns the durable receipt of a complete destruction; nil if there is none.
     package func receipt(ofDestroyed keyspace: KeyspaceID) -> DestructionReceipt? {
-        keys.receipt(ofDestroyed: keyspace)
+        control.keys.receipt(ofDestroyed: keyspace)
     }
 }

@@ -1,5 +1,12 @@
+import TenonControl
 package import TenonCore
 import TenonDirectory
+package import TenonNodeLoop
+import TenonPeers
+import TenonReplica
+import TenonReplicaHost
+import TenonRequestGate
+import TenonWaiting
 
 /// A turn of the event loop.
 extension Node {
@@ -20,76 +27,88 @@ extension Node {
     package func turn(now: Instant, wallTime: WallTime) -> Effects {
         let areRoundsDue = loop.schedule.beginTurn(now: now)
         takeTime(now: now, wallTime: wallTime)
+        let isFormed = isFormed
         if isFormed {
             if areRoundsDue { runControlPlane(now: now) }
             runReplicas(now: now, wallTime: wallTime)
         }
-        runUpkeep(now: now)
-        collectOutput(now: now)
+        runUpkeep(isFormed: isFormed, now: now)
+        collectOutput(isFormed: isFormed, now: now)
         tablets.checkUntouched()
-        space.checkSums()
-        elections.checkCount()
+        host.space.checkSums()
+        host.elections.checkCount()
         return exchange(&loop.effects, with: Effects())
     }
 
     private func takeTime(now: Instant, wallTime: WallTime) {
         gate.meter.now = now
-        health.beginTurn(now: now)
+        control.health.beginTurn(now: now)
         if isFormed { peers.heartbeats.beginTurn(replicas: tablets.count, now: now) }
-        time.read(wallTime, now: now)
-        peers.continueInquiries(now: now)
+        control.time.read(wallTime, now: now)
+        peers.continueInquiries(to: router, now: now)
+        peers.tellNews(to: router, now: now)
     }
 
     private func runControlPlane(now: Instant) {
         router.takeOwnMessages(now: now)
-        splits.update(now: now)
-        merges.continueAll(now: now)
-        members.requestMissingReplicas(now: now)
-        splits.requestBySize(now: now)
-        if members.runRoundIfDue(now: now) { router.takeOwnMessages(now: now) }
-        directory.runRound(now: now)
-        orders.resume(now: now)
-        rules.spread(now: now)
+        host.splits.update(now: now)
+        host.merges.continueAll(now: now)
+        host.members.requestMissingReplicas(now: now)
+        host.splits.requestBySize(now: now)
+        if host.members.beginRoundIfDue(now: now) {
+            control.leadership.follow(control.health.lookIfDue(now: now), now: now)
+            host.floors.raiseFloors()
+            requests.reportLoad(now: now)
+            host.members.endRound(now: now)
+            router.takeOwnMessages(now: now)
+        }
+
+        // The controller and the orders decide on the newest content of tablet 1.
+        control.directory.read()
+        control.plane.runRound(now: now)
+        control.directory.save(now: now)
+        control.orders.resume(now: now) { requests.runAgain($0, for: $1, now: now) }
+        control.rules.spread(now: now)
     }
 
     private func runReplicas(now: Instant, wallTime: WallTime) {
         for id in peers.takeResumed() { _ = tablets.schedule(id) }
         requests.resumeWaiting(now: now)
-        visits.run(now: now, wallTime: wallTime, time: clock.time)
+        visits.run(now: now, wallTime: wallTime)
     }
 
-    private func runUpkeep(now: Instant) {
-        space.endVisits(now: now)
-        orders.endVisits()
+    private func runUpkeep(isFormed: Bool, now: Instant) {
+        host.space.endVisits(now: now)
+        control.orders.endVisits()
         if !isFormed, loop.schedule.beginReminderIfDue(now: now) {
             peers.continueFormation(now: now)
         }
         if isFormed, loop.schedule.beginUpkeepIfDue(now: now) {
-            time.update(now: now)
+            control.time.update(now: now)
             peers.askAboutPeers()
             gate.closeStalledClients(now: now)
             requests.runUpkeep(now: now)
-            orders.runUpkeep(now: now)
-            snapshots.notePressure(now: now)
-            snapshots.archive.runUpkeep(now: now)
-            space.runUpkeep(slack: peers.heartbeats.slack, now: now)
-            keys.runRound(now: now)
+            control.orders.runUpkeep(now: now)
+            host.snapshots.notePressure(now: now)
+            host.snapshots.archive.runUpkeep(now: now)
+            host.space.runUpkeep(slack: peers.heartbeats.slack, now: now)
+            control.keys.runRound(now: now)
             monitor.runRound(now: now)
         }
-        snapshots.update(now: now)
-        space.continueCompactions(now: now) { visits.carryOut($0, of: $1) }
-        space.continueReclaiming { visits.carryOut($0, of: $1) }
+        host.snapshots.update(now: now) { host.splits.watch($0) }
+        host.space.continueCompactions(now: now) { host.outputs.carryOut($0, of: $1) }
+        host.space.continueReclaiming { host.outputs.carryOut($0, of: $1) }
         if tablets.grantLargeEntry() { loop.wantTurn() }
     }
 
-    private func collectOutput(now: Instant) {
+    private func collectOutput(isFormed: Bool, now: Instant) {
         if loop.log.mayHaveWork(now: now) { loop.effects.logWork = loop.log.takeWork(now: now) }
         if isFormed {
-            readRounds.send(now: now)
-            idle.continueHeartbeats(now: now)
-            health.endTurn(now: now)
-            elections.callWaiting()
-            if peers.continueRelays(now: now) { idle.routesChanged(now: now) }
+            host.readRounds.send(now: now)
+            host.idle.continueHeartbeats(isAiling: control.health.isAiling(id), now: now)
+            control.health.endTurn(now: now)
+            host.elections.callWaiting()
+            if peers.continueRelays(now: now) { host.idle.routesChanged(now: now) }
         }
         gate.endTurn(now: now)
         peers.endTurn(now: now)
@@ -97,22 +116,23 @@ extension Node {
 
     /// Whether another turn should follow at once, because work is left.
     package var wantsAnotherTurn: Bool {
-        loop.schedule.wantsTurn || gate.memory.canServeHeldReads || gate.admission.wantsTurn
+        loop.schedule.wantsTurn || gate.canServeHeldReads || gate.admission.wantsTurn
     }
 
     /// The latest time of the next turn, even if no event occurs.
     package var nextDeadline: Instant {
-        let (isFormed, hasSnapshots) = (isFormed, !snapshots.isEmpty)
+        let isFormed = isFormed
+        let hasSnapshots = !host.snapshots.isEmpty
         let isIdle =
             peers.isIdle && !hasSnapshots && !gate.admission.hasWaiting
-            && (cluster.leader != id || control.isCalm)
+            && (cluster.leader != id || control.replica.isCalm)
         var next = loop.schedule.nextDeadline(isFormed: isFormed, isIdle: isIdle)
         if isFormed {
             if let due = tablets.nextDeadline { next = min(next, due) }
-            next = min(min(next, idle.nextDeadline), gate.admission.nextDeadline)
-            next = min(next, readRounds.nextDeadline)
+            next = min(min(next, host.idle.nextDeadline), gate.admission.nextDeadline)
+            next = min(next, host.readRounds.nextDeadline)
         }
-        if hasSnapshots { next = min(next, snapshots.pace.nextDeadline) }
+        if hasSnapshots { next = min(next, host.snapshots.pace.nextDeadline) }
         return min(next, loop.log.nextDeadline)
     }
 }

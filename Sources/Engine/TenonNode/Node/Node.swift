@@ -1,6 +1,15 @@
+import TenonControl
 package import TenonCore
+package import TenonDataDirectory
 import TenonLog
+package import TenonNodeLoop
+package import TenonNodeSettings
+import TenonPeerWire
+package import TenonPeers
 import TenonRaft
+package import TenonReplica
+import TenonReplicaHost
+import TenonRequestGate
 
 /// A node, which hosts the replicas of many tablets. All replicas share one log.
 ///
@@ -16,74 +25,48 @@ import TenonRaft
 ///
 /// This type is only the wiring. Each part has its own state.
 package final class Node {
-    // The shared parts, whose modules hide their state.
-
+    // The layers, from the lowest to the highest. Their modules hide their state.
     let loop: NodeLoop
+    let peers: Peers
+    let gate: RequestGate
+    let host: ReplicaHost
+    let control: Control
+
+    // The components of this module, which pass events to all layers.
+    let monitor: NodeMonitor
+    let reporter: StatusReporter
+    let requests: ClientRequests
+    let visits: TabletVisits
+    let router: MessageRouter
+
     /// This node's view of the cluster. Only the event loop may use it.
     package let cluster: ClusterView
     let clock: NodeClock
-    let peers: Peers
-    let gate: RequestGate
     let tablets: TabletTable
-    let space: SharedSpace
-    let elections: Elections
 
-    // The way of requests and messages.
-
-    let requests: ClientRequests
-    let transactions: TransactionRouter
-    let router: MessageRouter
-    let visits: TabletVisits
-
-    // The replicas of this node, beside those of other nodes.
-
-    let replicas: ReplicaLifeCycle
-    let removals: ReplicaRemovals
-    let idle: IdleGroups
-    let readRounds: ReadRounds
-    let holds: HoldSpread
-    let snapshots: Snapshots
-    let repairs: Repairs
-    let comparisons: Comparisons
-    let splits: Splits
-    let merges: Merges
-
-    // The cluster.
-
-    let directory: DirectoryFollower
-    let control: ControlPlane
-    let orders: OrderQueue
-    let members: MemberChanges
-    let leadership: Leadership
-    let health: NodeHealth
-    let rules: RulesSpread
-    let time: Timekeeper
-    let keys: NodeKeys
-    let monitor: NodeMonitor
-    let reporter: StatusReporter
-
-    /// Creates a node from the state of its data folder.
+    /// Creates a node from the state of its data directory.
     ///
     /// - Parameter workers: nil if the caller's thread does all work of a turn.
     package init(start: NodeStart, now: Instant, workers: (any Workers)? = nil) {
-        let parts = SharedParts(start, now: now)
-        (loop, cluster, clock) = (parts.loop, parts.loop.cluster, parts.loop.clock)
-        (peers, gate, tablets) = (parts.peers, parts.gate, parts.tablets)
-        (space, elections) = (parts.space, parts.elections)
-        (requests, transactions) = (ClientRequests(parts), TransactionRouter(parts))
-        (replicas, removals) = (ReplicaLifeCycle(parts, start: start), ReplicaRemovals(parts))
-        (idle, holds, snapshots) = (IdleGroups(parts), HoldSpread(parts), Snapshots(parts))
-        (repairs, comparisons) = (Repairs(parts), Comparisons(parts))
-        (splits, merges, router) = (Splits(parts), Merges(parts), MessageRouter(parts))
-        readRounds = ReadRounds(parts)
-        visits = TabletVisits(parts, workers: workers, idle, holds, removals, snapshots)
-        (directory, control) = (DirectoryFollower(parts), ControlPlane(parts))
-        orders = OrderQueue(parts)
-        (members, leadership, health) = (MemberChanges(parts), Leadership(parts), NodeHealth(parts))
-        (rules, time, keys) = (RulesSpread(parts), Timekeeper(parts), NodeKeys(parts))
-        (monitor, reporter) = (NodeMonitor(parts), StatusReporter(parts))
-        parts.owner = self
-        peers.listener = router
+        loop = NodeLoop(start, now: now)
+        peers = Peers(start, on: loop)
+        let rules = RulesCopy(start.rules, assumedHolds: start.assumedHolds)
+        gate = RequestGate(loop, access: AccessCheck(loop, copy: rules, scanNote: start.scanNote))
+        host = ReplicaHost(
+            loop, peers, gate, open: start.tablets, inventory: start.replicas,
+            opening: start.opening, now: now)
+        control = Control(loop, peers, gate, host)
+        cluster = loop.cluster
+        clock = loop.clock
+        tablets = host.tablets
+
+        monitor = NodeMonitor(loop, peers, gate, host, control)
+        reporter = StatusReporter(loop, peers, gate, host, control, monitor)
+        requests = ClientRequests(loop, peers, gate, control, reporter, host)
+        let transactions = TransactionRouter(loop, peers, host.tablets, control.replica)
+        visits = TabletVisits(loop, peers, gate, host, transactions, monitor, workers: workers)
+        router = MessageRouter(loop, peers, gate, host, control, monitor, transactions, visits)
+
         resume(from: start, now: now)
     }
 
@@ -99,12 +82,12 @@ package final class Node {
                 .metadata(key: RepairNote.key(of: record.tablet), value: note.encoded())
             ])
         }
-        replicas.rememberLoss()
-        for tablet in tablets.all { splits.watch(tablet) }
-        repairs.recordLosses()
-        space.divideBudgets()
-        directory.applyKeyspaces()
-        if isFormed { elections.spreadAll(now: now) }
+        host.replicas.rememberLoss()
+        for tablet in tablets.all { host.splits.watch(tablet) }
+        host.repairs.recordLosses()
+        host.space.divideBudgets()
+        control.directory.applyKeyspaces()
+        if isFormed { host.elections.spreadAll(now: now) }
         peers.beginFormation(now: now)
     }
 
@@ -112,7 +95,7 @@ package final class Node {
     package var configuration: NodeConfiguration { loop.configuration }
     /// The number of this node in its cluster.
     package var id: NodeID { loop.id }
-    /// The identity in the data folder.
+    /// The identity in the data directory.
     package var identity: FolderIdentity { peers.identity }
     /// The progress of the cluster's formation (Rule I1).
     package var formation: Formation { peers.formation }

@@ -1,226 +1,215 @@
 import TenonCore
+import TenonNodeLoop
+import TenonNodeSettings
+import TenonPeers
 import TenonRaft
+import TenonReplica
+import TenonReplicaHost
+import TenonRequestGate
+import TenonWaiting
 import TenonWire
 
-/// Visits the replicas that have work, and passes their output to the other parts of the node.
-final class TabletVisits: NodeComponent {
+/// Visits the replicas that have work, and passes their events to the other parts of the node.
+final class TabletVisits {
+    private let loop: NodeLoop
+    private let peers: Peers
+    private let gate: RequestGate
+    private let host: ReplicaHost
+    private let tablets: TabletTable
+    private let transactions: TransactionRouter
+    private let monitor: NodeMonitor
+    private let facts: NodeFacts
     /// Nil if the event loop does all work of a turn.
     private let workers: TabletWorkers?
-    private let idle: IdleGroups
-    private let holds: HoldSpread
-    private let removals: ReplicaRemovals
-    private let snapshots: Snapshots
-    /// The output of ``appended(to:now:)``, which is empty between its calls.
+    /// The output of ``appended(to:now:through:)``, which is empty between its calls.
     private var appendOutput = TabletOutput()
-
-    /// The state of the node that all visits of a turn share.
-    private struct Turn {
-        let (now, wallTime, time): (Instant, WallTime, WallTime?)
-        let roundTrips: RoundTrips
-        let slack: TimeSpan
-    }
+    /// An empty list that keeps its memory between the visits of different turns.
+    private var spareReplies = Replies()
 
     /// - Parameter workers: nil if the caller's thread does all work of a turn.
     init(
-        _ parts: SharedParts, workers: (any Workers)?, _ idle: IdleGroups, _ holds: HoldSpread,
-        _ removals: ReplicaRemovals, _ snapshots: Snapshots
+        _ loop: NodeLoop, _ peers: Peers, _ gate: RequestGate, _ host: ReplicaHost,
+        _ transactions: TransactionRouter, _ monitor: NodeMonitor, workers: (any Workers)?
     ) {
-        let threshold = parts.loop.configuration.workerThreshold
-        self.workers = workers.map { TabletWorkers($0, threshold: threshold) }
-        (self.idle, self.holds, self.removals, self.snapshots) = (idle, holds, removals, snapshots)
-        super.init(parts)
+        self.loop = loop
+        self.peers = peers
+        self.gate = gate
+        self.host = host
+        tablets = host.tablets
+        self.transactions = transactions
+        self.monitor = monitor
+        facts = NodeFacts(peers, gate.access, host.snapshots.incoming)
+        self.workers = workers.map {
+            TabletWorkers($0, threshold: loop.configuration.workerThreshold)
+        }
     }
 
-    /// Visits the tablets that have work.
-    ///
-    /// - Parameters:
-    ///   - wallTime: the time of this node's own clock, which is used only in heartbeats.
-    ///   - time: the agreed time; nil while unknown (Rule S2).
-    func run(now: Instant, wallTime: WallTime, time: WallTime?) {
-        let visited = tablets.takeTouched(now: now)
-        if tablets.hasTouched { wantTurn() }
-        guard !visited.isEmpty else { return }
-        let turn = Turn(
-            now: now, wallTime: wallTime, time: time, roundTrips: peers.roundTrips,
-            slack: peers.heartbeats.slack)
-        if let workers, workers.mayHelp(withTablets: visited.count) {
-            for first in stride(from: 0, to: visited.count, by: TabletWorkers.groupMax) {
-                let group = visited[first...].prefix(TabletWorkers.groupMax)
-                // An election counts only from the end of its visit (Rule C9).
-                guard elections.count + group.count <= Elections.countMax else {
-                    visit(group, in: turn)
-                    continue
-                }
-                for tablet in group {
-                    var output = tablet.takeRequestOutput()
-                    beginVisit(of: tablet, in: turn, into: &output)
-                    // The next tablet must see the space that these messages leave on the links.
-                    pass(output, of: tablet, now: now)
-                }
-                workers.run(group, clients: gate.memory)
-                for tablet in group {
-                    var output = tablet.takeRequestOutput()
-                    endVisit(of: tablet, now: now, time: time, into: &output)
-                }
-            }
-        } else {
-            visit(visited[...], in: turn)
+    // MARK: Events
+
+    /// Passes a message from a replica on `node` to the replica of the same tablet here.
+    func step(_ message: RaftMessage, from node: NodeID, now: Instant) {
+        // Before the cluster is formed, no replica votes (Rule I1).
+        guard peers.isFormed else { return }
+        guard let tablet = tablets.peek(message.tablet) else {
+            return host.splits.keepEarlyPreVote(message, from: node)
         }
-        tablets.recycle(consume visited)
+
+        // Entries and their acknowledgements often need no visit. Any other message does.
+        var isCopy = false
+        var isAppend = false
+        switch message.body {
+        case .appendAccepted where !tablet.isResting: isCopy = true
+        case .append(let append):
+            isAppend = true
+            host.space.note(append, for: tablet)
+        default: tablets.prepare(tablet)
+        }
+
+        let removal = tablet.step(message, from: node, in: loop, now: now) {
+            host.idle.wake(tablet, now: now)
+        }
+        if let removal {
+            let stranger = Member(replica: message.from, node: node)
+            host.removals.tellRemoved(tablet.id, stranger, provedBy: removal)
+        }
+        if isCopy { tablets.noteCopy(of: tablet, now: now) }
+        if isAppend { appended(to: tablet, now: now, through: &appendOutput) }
     }
 
     /// Continues after a follower has taken an append. If the entries only need to be written, the
     /// tablet gets no visit.
-    func appended(to tablet: Tablet, now: Instant) {
-        guard tablet.onlyHasNewEntries else { return tablets.prepareForTraffic(tablet) }
-        takeEntries(of: tablet, now: now, through: &appendOutput)
+    private func appended(to tablet: Tablet, now: Instant, through output: inout TabletOutput) {
+        guard tablet.takeEntries(now: now, into: &output) else {
+            return tablets.prepareForTraffic(tablet)
+        }
+        pass(output, of: tablet, now: now)
+        output.removeAll()
         peers.heartbeats.hurry()
         if tablet.hasChores { tablets.prepare(tablet) }
     }
 
-    private func takeEntries(of tablet: Tablet, now: Instant, through output: inout TabletOutput) {
-        tablet.takeReadies(now: now, into: &output)
-        take(output, of: tablet)
+    /// Passes the outcome of a background job to its replica.
+    func finished(_ job: TabletJob, _ outcome: JobOutcome, of tablet: Tablet, now: Instant) {
+        var output = TabletOutput()
+        output.swapReplies(with: &spareReplies)
+        tablet.finished(job, outcome, now: now, into: &output)
+        pass(output, of: tablet, now: now)
+        output.swapReplies(with: &spareReplies)
+        spareReplies.removeAll()
+    }
+
+    // MARK: Visits
+
+    /// Visits the tablets that have work.
+    ///
+    /// - Parameter wallTime: the time of this node's own clock, which is used only in heartbeats.
+    func run(now: Instant, wallTime: WallTime) {
+        let visited = tablets.takeTouched(now: now)
+        if tablets.hasTouched { loop.wantTurn() }
+        guard !visited.isEmpty else { return }
+        let turn = Turn(
+            of: loop, now: now, wallTime: wallTime, roundTrips: peers.roundTrips,
+            slack: peers.heartbeats.slack, rulesVersion: gate.access.copy.rules.version)
+        var output = TabletOutput()
+        output.swapReplies(with: &spareReplies)
+        if let workers, workers.mayHelp(withTablets: visited.count) {
+            for first in stride(from: 0, to: visited.count, by: TabletWorkers.groupMax) {
+                let group = visited[first...].prefix(TabletWorkers.groupMax)
+                visit(group, with: workers, in: turn, through: &output)
+            }
+        } else {
+            for tablet in visited { visit(.whole, of: tablet, in: turn, through: &output) }
+        }
+        output.swapReplies(with: &spareReplies)
+        tablets.recycle(consume visited)
+    }
+
+    /// Visits tablets side by side. Workers apply the entries and run the reads between the two
+    /// parts of each visit.
+    private func visit(
+        _ group: ArraySlice<Tablet>, with workers: TabletWorkers, in turn: Turn,
+        through output: inout TabletOutput
+    ) {
+        // An election counts only from the end of its visit (Rule C9).
+        guard host.elections.count + group.count <= Elections.countMax else {
+            for tablet in group { visit(.whole, of: tablet, in: turn, through: &output) }
+            return
+        }
+        for tablet in group { visit(.opening, of: tablet, in: turn, through: &output) }
+        workers.run(group, clients: gate.memory) { gate.deliver($0) }
+        for tablet in group { visit(.closing, of: tablet, in: turn, through: &output) }
+    }
+
+    /// Visits a tablet, and passes its output on before the next visit. So the next tablet sees
+    /// the space that these messages leave on the links.
+    private func visit(
+        _ part: Visit, of tablet: Tablet, in turn: Turn, through output: inout TabletOutput
+    ) {
+        let now = turn.now
+        tablet.visit(part, in: turn, among: facts, into: &output) {
+            host.idle.shareHeartbeats(of: tablet, now: now)
+            return host.elections.mayTick(tablet, now: now) { host.idle.isThere($0, now: now) }
+        }
+        pass(output, of: tablet, now: now)
+        if part != .opening { endVisit(of: tablet, with: output, now: now) }
         output.removeAll()
     }
 
-    /// Visits tablets without workers.
-    private func visit(_ group: ArraySlice<Tablet>, in turn: Turn) {
-        var output = TabletOutput()
-        for tablet in group {
-            output.removeAll()
-            tablet.moveRequestOutput(to: &output)
-            if tablet.hasOnlyGets {
-                serveGets(of: tablet, in: turn, into: &output)
-            } else {
-                beginVisit(of: tablet, in: turn, into: &output)
-                endVisit(of: tablet, now: turn.now, time: turn.time, into: &output)
-            }
+    /// Notes the new state of a tablet, and schedules its next visit.
+    private func endVisit(of tablet: Tablet, with output: TabletOutput, now: Instant) {
+        if output.hasServedOnlyGets {
+            peers.heartbeats.hurry()
+        } else {
+            noteChanges(of: tablet, with: output, now: now)
         }
-    }
-
-    /// The short visit of a tablet that only gets have touched.
-    private func serveGets(of tablet: Tablet, in turn: Turn, into output: inout TabletOutput) {
-        let (now, time) = (turn.now, turn.time)
-        tablet.observe(access, clock, turn.roundTrips, slack: turn.slack, now: now)
-        tablet.serveGets(time: time, now: now, into: &output)
-        pass(output, of: tablet, now: now)
-        peers.heartbeats.hurry()
-        if census.noteVisit(of: tablet) { owner.monitor.countHandOver(of: tablet) }
+        if host.census.noteVisit(of: tablet) { monitor.countHandOver(of: tablet) }
         tablets.endVisit(of: tablet)
     }
 
-    /// Runs a tablet's timers and its Raft group.
-    private func beginVisit(of tablet: Tablet, in turn: Turn, into output: inout TabletOutput) {
-        let (id, now, time) = (tablet.id, turn.now, turn.time)
-        tablet.observe(access, clock, turn.roundTrips, slack: turn.slack, now: now)
-        if tablet.hasChores {
-            runTimers(of: tablet, now: now, wallTime: turn.wallTime, time: time, into: &output)
-        } else {
-            tablet.skipUpkeep(now: now)
+    private func noteChanges(of tablet: Tablet, with output: TabletOutput, now: Instant) {
+        if !output.busyLinks.isEmpty {
+            for node in output.busyLinks { peers.wait(tablet.id, for: node) }
         }
-        tablet.releaseGatedWrites(bytesMax: Peers.linkBytesMax, now: now, into: &output) {
-            // A relay takes one append at a time, so its link says nothing about the follower.
-            peers.entryRelay(to: $0) == nil
-                ? peers.freeBytes(for: id, to: $0) : Limits.entryBytesMax
-        }
-        tablet.beginTurn(time: time, now: now, into: &output)
-        tablet.noteLinks(
-            relaysAny: peers.relaysAny, isRelayed: { peers.entryRelay(to: $0) != nil },
-            freeBytes: { peers.freeBytes(for: id, to: peers.entryRelay(to: $0) ?? $0) ?? .max })
-        tablet.takeReadies(now: now, into: &output)
-    }
-
-    private func runTimers(
-        of tablet: Tablet, now: Instant, wallTime: WallTime, time: WallTime?,
-        into output: inout TabletOutput
-    ) {
-        if tablet.isTickDue(now: now) {
-            idle.shareHeartbeats(of: tablet, now: now)
-            tablet.tick(now: now, wallTime: wallTime) {
-                elections.admit(tablet, now: now) { idle.isThere($0, now: now) }
-            }
-        }
-        let count = cluster.directory.tablets.count
-        guard tablet.upkeepIfDue(now: now, time: time, tabletCount: count, into: &output) else {
-            return
-        }
-        owner.repairs.runUpkeep(of: tablet, now: now)
-        tablet.stepDownIfUntimely(latest: clock.agreed.latestByClocks(at: now), now: now)
-    }
-
-    /// Does the work of a tablet that no worker has done, and notes the tablet's new state.
-    private func endVisit(
-        of tablet: Tablet, now: Instant, time: WallTime?, into output: inout TabletOutput
-    ) {
-        tablet.finishTurn(time: time, now: now, into: &output)
-        pass(output, of: tablet, now: now)
-        for node in tablet.nodesBehindBusyLinks { peers.wait(tablet.id, for: node) }
         let hasChores = tablet.hasChores
-        space.note(tablet, hasGrown: hasChores || output.hasApplied || !output.tickets.isEmpty)
-        if hasChores || output.hasApplied, logicInForce >= .combining {
-            clock.observe(committed: tablet.lastVersion.wallTime, now: now)
+        let hasApplied = output.hasApplied
+        host.space.note(tablet, hasGrown: hasChores || hasApplied || !output.tickets.isEmpty)
+        if hasChores || hasApplied {
+            loop.clock.observe(committed: tablet.status.lastVersion.wallTime, now: now)
         }
-        if hasChores { holds.tellNewMembers(of: tablet, now: now) }
+
+        // Members, elections and idle groups change only in a visit with chores.
+        if hasChores { host.holds.tellNewMembers(of: tablet, now: now) }
         if hasChores || tablet.isLeader && !tablet.sharesHeartbeats {
-            idle.note(tablet, now: now)
+            host.idle.note(tablet, now: now)
         } else {
             peers.heartbeats.hurry()
         }
-        if hasChores, tablet.beginMembershipQuestion(now: now) {
-            removals.askWhetherMember(tablet, now: now)
+        if hasChores, tablet.perform(.members(.beginQuestion(now: now))) {
+            host.removals.askWhetherMember(tablet, now: now)
         }
-        if census.noteVisit(of: tablet) { owner.monitor.countHandOver(of: tablet) }
-        tablets.endVisit(of: tablet)
         if tablet.id == .directory { loop.schedule.wantRounds() }
     }
 
+    // MARK: Output
+
+    /// Passes the output of a replica to the components that it concerns.
     private func pass(_ output: TabletOutput, of tablet: Tablet, now: Instant) {
-        take(output, of: tablet)
-        for message in output.transactionMessages { owner.transactions.send(message, now: now) }
+        let hasEvents = output.hasEvents
+        if hasEvents { host.repairs.take(output, of: tablet) }
+        host.outputs.pass(output, of: tablet)
+        if output.isReportDue { host.members.reportDue(of: tablet) }
+        if hasEvents { passEvents(in: output, of: tablet) }
+        for message in output.transactionMessages { transactions.send(message, now: now) }
     }
 
-    /// Takes the output of a tablet: records, messages, jobs and requests to the node.
-    func take(_ output: TabletOutput, of tablet: Tablet) {
-        output.check(isOf: tablet)
-        if !output.records.isEmpty || !output.tickets.isEmpty {
-            loop.log.append(output.records, completing: output.tickets)
-        }
-        for message in output.messages {
-            guard let node = tablet.node(of: message.to) else { continue }
-            if case .voteAnswer(granted: true) = message.body {
-                holds.tell(candidate: node, of: tablet)
-            }
-            if peers.send(message, to: node) {
-                tablets.peek(message.tablet)?.noteHeartbeatPassed(to: message.to)
-            }
-        }
-        if let round = output.sharedRound { owner.readRounds.add(round, of: tablet) }
-        for (node, message) in output.nodeMessages { peers.send(message, to: node) }
-        for job in output.jobs {
-            // A split also fills the folder of the new tablet.
-            loop.start(
-                .tablet(tablet.id, tablet.replica, job.purpose), lane: job.lane,
-                alsoUsing: job.lane == .read ? nil : tablets.peek(tablet.id)?.storeInMaking?.tablet,
-                perform: job.perform)
-        }
-        if !output.touched.isEmpty { gate.noteOutput(of: output.touched) }
-        if !output.notices.isEmpty { loop.effects.notices += output.notices }
-        for stretch in output.trimmed { snapshots.archive.take(stretch, of: tablet) }
-        snapshots.take(output, of: tablet.id)
-        if output.isSnapshotInstallFailed { snapshots.incoming.installFailed(tablet) }
-        if output.isReportDue { owner.members.reportDue(of: tablet) }
-        if output.isSplitDone { owner.splits.splitDone(of: tablet) }
-        if output.isNewTabletDue { owner.splits.continueNewTablet(of: tablet) }
+    private func passEvents(in output: TabletOutput, of tablet: Tablet) {
+        host.snapshots.take(output, of: tablet.id)
+        if output.isSnapshotInstallFailed { host.snapshots.incoming.installFailed(tablet) }
+        if output.isSplitDone { host.splits.splitDone(of: tablet) }
+        if output.isNewTabletDue { host.splits.continueNewTablet(of: tablet) }
         for (member, configuration) in output.departed {
-            removals.tellRemoved(tablet.id, member, provedBy: configuration)
+            host.removals.tellRemoved(tablet.id, member, provedBy: configuration)
         }
-        if output.isContentDigestDone { owner.comparisons.contentDigestDone(tablet) }
-        if output.wantsCompaction { space.queueCompaction(of: tablet) }
-        if output.wantsTurn {
-            wantTurn()
-            tablets.touch(tablet)
-        }
-        if let halt = output.halt { loop.effects.halt = halt }
+        if output.isContentDigestDone { host.comparisons.contentDigestDone(tablet) }
     }
 }

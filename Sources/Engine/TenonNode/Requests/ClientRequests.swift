@@ -1,13 +1,51 @@
+import TenonControl
 import TenonCore
+import TenonNodeLoop
+import TenonNodeSettings
+import TenonPeerWire
+import TenonPeers
 import TenonRaft
+import TenonReplica
+import TenonReplicaHost
+import TenonRequestGate
+import TenonWaiting
 import TenonWire
 
 /// Takes the requests of clients through the checks, and into their tablets.
 ///
 /// `RequestChecks.swift` has the list of checks, and `Tablet+WritePath.swift` the further way.
-final class ClientRequests: NodeComponent {
+final class ClientRequests {
+    let loop: NodeLoop
+    let configuration: NodeConfiguration
+    let cluster: ClusterView
+    let peers: Peers
+    let gate: RequestGate
+    let access: AccessCheck
+    let tablets: TabletTable
+    let space: SharedSpace
+    let replicas: ReplicaLifeCycle
+    private let control: Control
+    private let reporter: StatusReporter
+
     /// The load of the tablets that are led here, by which the directory balances (Rule D1).
     var loads = LoadReporter()
+
+    init(
+        _ loop: NodeLoop, _ peers: Peers, _ gate: RequestGate, _ control: Control,
+        _ reporter: StatusReporter, _ host: ReplicaHost
+    ) {
+        self.loop = loop
+        configuration = loop.configuration
+        cluster = loop.cluster
+        self.peers = peers
+        self.gate = gate
+        access = gate.access
+        self.control = control
+        self.reporter = reporter
+        tablets = host.tablets
+        space = host.space
+        replicas = host.replicas
+    }
 
     /// Handles a frame of a client. An unreadable request ends the connection, because the
     /// client's other requests may be wrong as well.
@@ -42,7 +80,8 @@ final class ClientRequests: NodeComponent {
     private func beginTogether(_ batch: RequestBatch, of client: ClientConnection, now: Instant)
         -> Bool
     {
-        let (members, bytes) = (batch.members, batch.members.countedBytes)
+        let members = batch.members
+        let bytes = batch.members.countedBytes
         var whole = WholeBatch(batch: batch, client: client)
         guard gate.hasMemory(for: members.count, bytes: bytes, of: client),
             let tablet = try? findTablet(for: &whole), (try? check(&whole, at: tablet)) != nil,
@@ -50,7 +89,8 @@ final class ClientRequests: NodeComponent {
             let ticket = gate.admission.start(batch, of: client)
         else { return false }
         var waiter = client.began(members[0].id, count: members.count, bytes: bytes, now: now)
-        (waiter.members, waiter.ticket) = (members, ticket)
+        waiter.members = members
+        waiter.ticket = ticket
         waiter.rulesVersion = access.copy.rules.version
         gate.meter.began(batch.request(of: members[0]), &waiter)
         loop.counters.requests += UInt64(members.count)
@@ -88,16 +128,12 @@ final class ClientRequests: NodeComponent {
 
     /// Checks a single request, and passes it to its tablet.
     private func run(_ single: inout SingleRequest) {
-        var found: Tablet?
         do throws(Stop) {
             let tablet = try findTablet(for: &single)
-            found = tablet
             try check(&single, at: tablet)
             submit(single, to: tablet)
         } catch {
-            guard case .answer(let answer) = error else { return }
-            guard let found else { return gate.answer(single.waiter, answer) }
-            found.answer(single.waiter, answer)
+            if case .answer(let answer) = error { gate.answer(single.waiter, answer) }
         }
     }
 
@@ -123,17 +159,19 @@ final class ClientRequests: NodeComponent {
         case .watch(let watch): read(.watch(watch), watch.staleness)
         case .backup(let backup): read(.backup(backup), single.request.body.staleness)
         case .accessReport:
-            let refusal = owner.control.refusalUnlessLed(tablet)
-            tablet.answer(
-                waiter, refusal.map(Answer.refusal) ?? .document(owner.rules.report().encoded()))
+            let refusal = control.replica.refusalUnlessLed(tablet)
+            gate.answer(
+                waiter, refusal.map(Answer.refusal) ?? .document(control.rules.report().encoded()))
         case .keys(let asked):
-            tablet.answer(
-                waiter, owner.keys.answer(asked, of: waiter.connection.caller, on: tablet, now: now)
+            gate.answer(
+                waiter,
+                control.keys.answer(asked, of: waiter.client.caller, on: tablet, now: now)
             )
-        case .direct(let order): owner.orders.submit(order, in: single, to: tablet)
+        case .direct(let order):
+            control.orders.submit(order, in: single.request, for: waiter, to: tablet, now: now)
         case .transferLeadership(let node):
-            tablet.transferLeadership(to: node, for: waiter, now: now)
-        case .contentDigest: tablet.orderContentDigest(for: waiter)
+            gate.answer(waiter, tablet.transferLeadership(to: node, now: now))
+        case .contentDigest: gate.answer(waiter, tablet.orderContentDigest())
         case .write, .describe, .status, .injectFault, .clearFaults, .acceptClock, .security,
             .monitor, .compact:
             preconditionFailure("request \(waiter.request) has passed no check for a tablet")
@@ -144,7 +182,9 @@ final class ClientRequests: NodeComponent {
 
     /// Returns the answer to a request that needs no tablet; nil for all other requests.
     func answerWithoutTablet(_ single: SingleRequest) throws(Stop) -> Answer? {
-        let (body, client, now) = (single.request.body, single.waiter.connection, single.now)
+        let body = single.request.body
+        let client = single.waiter.client
+        let now = single.now
         switch body {
         case .describe, .status, .accessReport, .keys:
             try Stop.ifRefused(surveyRefusal(of: body, for: client, now: now))
@@ -152,13 +192,13 @@ final class ClientRequests: NodeComponent {
         }
         switch body {
         case .describe:
-            return .directory(access.clip(owner.directory.describe(), for: client.caller))
-        case .status: return .status(owner.reporter.status(for: client.caller, now: now))
+            return .directory(access.clip(control.directory.describe(), for: client.caller))
+        case .status: return .status(reporter.status(for: client.caller, now: now))
         case .injectFault, .clearFaults: return .refusal(Self.faultsDenied)
-        case .security(.checkMasterKey): return owner.keys.checkMasterKey()
+        case .security(.checkMasterKey): return control.keys.checkMasterKey()
         case .security: return .refusal(Self.noCertificates)
         case .monitor: return .refusal(Refusal(.invalid, "only a server keeps observations"))
-        case .acceptClock: return owner.time.acceptClock(now: now)
+        case .acceptClock: return control.time.acceptClock(now: now)
         case .compact(let keyspace):
             try checkEpoch(of: single)
             space.purgeFully(tablets.all.filter { $0.keyspace == keyspace })
@@ -178,7 +218,7 @@ final class ClientRequests: NodeComponent {
         .invalid, "this node runs with --insecure, and has no certificates and no audit log")
 
     /// Returns a refusal if a client may not get a status or a directory now.
-    private func surveyRefusal(of body: RequestBody, for client: ClientConnection, now: Instant)
+    private func surveyRefusal(of body: RequestBody, for client: ClientAccount, now: Instant)
         -> Refusal?
     {
         guard client.takesAnswers else { return .answersUnread }
@@ -197,7 +237,7 @@ final class ClientRequests: NodeComponent {
     /// Returns held reads to their tablets, if their clients have read other answers meanwhile.
     /// Then starts the requests whose turn has come.
     func resumeWaiting(now: Instant) {
-        for held in gate.memory.takeHeldReads() {
+        for held in gate.takeHeldReads() {
             _ = tablets.prepare(held.waiter.tablet)
             if let refusal = held.resume(now) { gate.answer(held.waiter, .refusal(refusal)) }
         }
@@ -217,7 +257,16 @@ final class ClientRequests: NodeComponent {
     /// Tells a tablet that the gate has refused a part of a transaction.
     func noteRefusal(of request: Request) {
         guard case .write(let command) = request.body, Command.isPrepare(command) else { return }
-        tablets.peek(request.header.tablet)?.noteRefusal(of: command)
+        tablets.peek(request.header.tablet)?.perform(.noteRefusal(of: command))
+    }
+
+    /// Reports the load of the tablets that are led here, if that is due (Rule D1).
+    func reportLoad(now: Instant) {
+        let leader = cluster.leader
+        guard cluster.hasLiveDirectory,
+            let load = loads.takeReport(for: leader, of: tablets, now: now)
+        else { return }
+        peers.tell(.load(load), to: leader)
     }
 
     /// Refuses late requests, and reports this node's use of the quotas.
@@ -225,16 +274,16 @@ final class ClientRequests: NodeComponent {
         let lag = peers.heartbeats.roundTrips.lag(toMajorityOf: peers.heartbeats.peers.count + 1)
         gate.refuseLate(now: now, lag: lag, refused: noteRefusal)
         let use = gate.admission.reportUse(now: now) {
-            tablets.peek($0)?.sizeForQuota
+            tablets.peek($0)?.status.sizeForQuota
         }
         for piece in use.pieces {
             peers.sendToAll(.cluster(.quotaUse(piece)))
         }
         for id in gate.admission.takeTabletsToFlush(now: now) {
             guard let tablet = tablets.peek(id), tablet.servesAsLeader else { continue }
-            tablet.wantFlush()
+            tablet.perform(.flush)
             tablets.touch(tablet)
-            wantTurn()
+            loop.wantTurn()
         }
     }
 }

@@ -1,4 +1,9 @@
 import TenonCore
+import TenonDataDirectory
+import TenonNodeLoop
+import TenonPeers
+import TenonReplica
+import TenonReplicaHost
 import TenonWire
 
 /// A single request, or all requests of a batch (Rule Q8), on the way through the checks.
@@ -7,8 +12,8 @@ import TenonWire
 /// record. If any check stops the batch, its requests pass the same checks again, one by one.
 protocol Arrival {
     var header: RequestHeader { get }
-    /// The logic version that must be in force (Rule U1).
-    var logicVersion: LogicVersion { get }
+    /// The cluster version that must be in force (Rule U1).
+    var clusterVersion: ClusterVersion { get }
     var isWrite: Bool { get }
     var isForData: Bool { get }
     var isGet: Bool { get }
@@ -17,11 +22,11 @@ protocol Arrival {
     mutating func checkRights(_ requests: ClientRequests) throws(Stop)
     /// Stops a request that the node answers without a tablet.
     func checkDestination(_ requests: ClientRequests) throws(Stop)
-    /// The state of the keyspace (Rule D2), and the borders that old clients need (Rule M8).
+    /// The state of the keyspace (Rule D2).
     func checkKeyspace(of tablet: Tablet, _ requests: ClientRequests) throws(Stop)
     /// The queues and the rates of the node (Rules Q1, Q2).
     mutating func awaitTurn(at tablet: Tablet, _ requests: ClientRequests) throws(Stop)
-    /// The form of a write's command, its keys, and the logic version that it needs.
+    /// The form of a write's command, and its keys.
     mutating func checkCommand(for tablet: Tablet, _ requests: ClientRequests) throws(Stop)
     /// The space for a write in the logs and in memory (Rules L6, Q7).
     func checkSpace(of tablet: Tablet, _ requests: ClientRequests) throws(Stop)
@@ -79,16 +84,18 @@ extension ClientRequests {
         try arrival.checkQuotas(of: tablet, self)
     }
 
-    /// Stops a request unless this node serves its epoch and its logic version.
+    /// Stops a request unless this node serves its epoch and its cluster version.
     func checkEpoch(of arrival: some Arrival) throws(Stop) {
-        try Stop.ifRefused(refusal(of: arrival.header) ?? refusal(needing: arrival.logicVersion))
+        try Stop.ifRefused(refusal(of: arrival.header) ?? refusal(needing: arrival.clusterVersion))
     }
 
     /// Returns a refusal if this node serves no request of the header's epoch; nil otherwise.
     private func refusal(of header: RequestHeader) -> Refusal? {
-        guard isFormed else {
+        guard peers.isFormed else {
             return Refusal(
-                .unavailable, "the cluster is not formed yet: all its nodes must be up once",
+                .unavailable,
+                peers.migrationReason
+                    ?? "the cluster is not formed yet: all its nodes must be up once",
                 retryAfterMilliseconds: 100)
         }
         guard header.epoch == peers.identity.epoch || isPlanted(.epochFenceOff) else {
@@ -98,24 +105,26 @@ extension ClientRequests {
         return nil
     }
 
-    /// Whether clients may already rely on logic version 7, while this node's entries still name
+    /// Whether clients may already rely on cluster version 7, while this node's entries still name
     /// version 6. Such a client no longer asks that an addition keeps its lifetime (Rule S12).
     var awaitsSafeDefaults: Bool {
-        logicInForce == .judging && peers.identity.logicVersion >= .safeDefaults
+        loop.cluster.versionInForce == .pagedTables
+            && peers.identity.clusterVersion >= .safeDefaults
     }
 
-    /// Returns a refusal for a request that needs a logic version; nil if the version is in force.
-    func refusal(needing version: LogicVersion) -> Refusal? {
-        guard version > logicInForce else { return nil }
+    /// Returns a refusal for a request that needs a cluster version; nil if the version is in
+    /// force.
+    func refusal(needing version: ClusterVersion) -> Refusal? {
+        guard version > loop.cluster.versionInForce else { return nil }
         // If the folder has the version already, this node may only lack the newest directory.
         return Refusal(
-            version <= peers.identity.logicVersion ? .unavailable : .invalid,
+            version <= peers.identity.clusterVersion ? .unavailable : .invalid,
             "the request needs logic version \(version): see `tenon upgrade status`",
             retryAfterMilliseconds: 100)
     }
 
     private func missing(_ tablet: TabletID) -> Refusal {
-        if let reason = owner.replicas.inventory.damaged[tablet] {
+        if let reason = replicas.inventory.damaged[tablet] {
             return Refusal(.unavailable, "tablet \(tablet) is quarantined here: \(reason)")
         }
         return Refusal(.staleDescriptor, "tablet \(tablet) is not here")

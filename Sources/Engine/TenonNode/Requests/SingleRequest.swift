@@ -1,5 +1,9 @@
 import TenonCore
 import TenonKV
+import TenonNodeSettings
+import TenonReplica
+import TenonRequestGate
+import TenonWaiting
 import TenonWire
 
 /// One request, which the checks can refuse, queue or record.
@@ -22,11 +26,12 @@ struct SingleRequest: Arrival {
     ) {
         self.request = request
         self.waiter = waiter
-        (self.signature, self.now) = (signature, now)
+        self.signature = signature
+        self.now = now
     }
 
     var header: RequestHeader { request.header }
-    var logicVersion: LogicVersion { request.body.logicVersion }
+    var clusterVersion: ClusterVersion { request.body.clusterVersion }
     var isWrite: Bool { if case .write = request.body { true } else { false } }
 
     var isForData: Bool { request.body.isForData }
@@ -47,11 +52,7 @@ struct SingleRequest: Arrival {
     }
 
     func checkKeyspace(of tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
-        try Stop.ifRefused(tablet.keyspaceGate.refusal(of: request, by: waiter.connection.caller))
-        guard case .scan = request.body else { return }
-        try Stop.ifRefused(
-            requests.owner.merges.keepBorders(
-                of: tablet, for: request.body, of: waiter.connection, now: now))
+        try Stop.ifRefused(tablet.keyspaceGate.refusal(of: request, by: waiter.client.caller))
     }
 
     mutating func awaitTurn(at tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
@@ -85,19 +86,17 @@ struct SingleRequest: Arrival {
         } catch {
             throw .answer(.refusal(Refusal(error)))
         }
-        try Stop.ifRefused(
-            checked.logicVersion.flatMap(requests.refusal(needing:))
-                ?? tablet.adoptionRefusal(of: checked))
+        try Stop.ifRefused(tablet.adoptionRefusal(of: checked))
         if checked.deletesRange { requests.access.auditRangeDeletion(request, &waiter) }
-        (keysRead, participants, session) = (
-            checked.keysRead, checked.participants, checked.session
-        )
+        keysRead = checked.keysRead
+        participants = checked.participants
+        session = checked.session
     }
 
     func checkSpace(of tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
         guard let refusal = requests.space.refusal(of: command, on: tablet, now: now)
         else { return }
-        if refusal.reason == .diskFull { tablet.noteRefusal(of: command) }
+        if refusal.reason == .diskFull { tablet.perform(.noteRefusal(of: command)) }
         throw .answer(.refusal(refusal))
     }
 
@@ -111,9 +110,9 @@ struct SingleRequest: Arrival {
         guard tablet.isLeader, tablet.sharesSessions || admission.limitsBytes,
             let refusal = tablet.sessionRefusal(of: session, by: waiter, now: now)
                 ?? admission.quotaRefusal(
-                    of: command, in: tablet.keyspace, by: waiter.connection.caller)
+                    of: command, in: tablet.keyspace, by: waiter.client.caller)
         else { return }
-        tablet.noteRefusal(of: command)
+        tablet.perform(.noteRefusal(of: command))
         reached(.quotaRefused)
         throw .answer(.refusal(refusal))
     }

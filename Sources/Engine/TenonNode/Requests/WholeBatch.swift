@@ -1,5 +1,8 @@
 import TenonCore
 import TenonKV
+import TenonReplica
+import TenonRequestGate
+import TenonWaiting
 import TenonWire
 
 /// All requests of a batch, with one route, one admission and one waiter (Rule Q8).
@@ -10,7 +13,7 @@ struct WholeBatch: Arrival {
     let client: ClientConnection
 
     var header: RequestHeader { batch.header }
-    var logicVersion: LogicVersion { .first }
+    var clusterVersion: ClusterVersion { .oldestLive }
     var isWrite: Bool { batch.kind == .puts }
     var isForData: Bool { true }
     var isGet: Bool { !isWrite }
@@ -28,7 +31,6 @@ struct WholeBatch: Arrival {
     /// Gets and puts always need a tablet.
     func checkDestination(_ requests: ClientRequests) {}
 
-    /// Only scans rely on borders.
     func checkKeyspace(of tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
         try Stop.ifRefused(isPlanted(.batchSkipsGate) ? nil : tablet.keyspaceGate.refusal)
     }
@@ -44,7 +46,7 @@ struct WholeBatch: Arrival {
         for member in batch.members {
             let command = batch.body[member.payload]
             guard let checked = try? StateMachine.validate(command, bounds: bounds),
-                checked.keysRead.isEmpty, case .none = checked.logicVersion
+                checked.keysRead.isEmpty
             else { throw .divided }
             if isPlanted(.batchChecksFirstPut) { return }
         }

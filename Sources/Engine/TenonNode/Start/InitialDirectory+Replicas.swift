@@ -1,5 +1,6 @@
 import TenonCore
 import TenonDirectory
+import TenonPeerWire
 import TenonRaft
 import TenonWire
 

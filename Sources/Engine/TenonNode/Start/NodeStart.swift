@@ -1,12 +1,19 @@
 package import TenonCore
+package import TenonDataDirectory
 import TenonDirectory
 import TenonKV
 package import TenonLog
+import TenonNodeLoop
+package import TenonNodeSettings
+import TenonPeerWire
 import TenonRaft
+import TenonReplica
+import TenonReplicaHost
+import TenonRequestGate
 import TenonStore
 package import TenonWire
 
-/// The reason why a node cannot start from its data folder.
+/// The reason why a node cannot start from its data directory.
 package enum StartError: Error, Sendable, CustomStringConvertible {
     case folder(FolderError)
     case log(LogError)
@@ -27,8 +34,8 @@ package enum StartError: Error, Sendable, CustomStringConvertible {
 /// loop runs.
 package struct NodeStart {
     var configuration: NodeConfiguration
-    /// The path of the data folder.
-    var dataFolder: String
+    /// The path of the data directory.
+    var dataDirectory: String
     var identity: FolderIdentity
     var generator: SeededGenerator
     var tablets: [Tablet] = []
@@ -88,13 +95,14 @@ package struct NodeStart {
 
     /// Opens every replica of this node with its part of the recovered log.
     ///
-    /// - Parameter folder: the locked data folder. Its boot number is already raised and durable.
+    /// - Parameter folder: the locked data directory. Its boot number is already raised and
+    ///   durable.
     package init(
-        configuration: NodeConfiguration, folder: NodeFolder, fileSystem: any FileSystem,
+        configuration: NodeConfiguration, folder: DataDirectory, fileSystem: any FileSystem,
         recovery: LogRecovery, logStatus: LogStatus, seed: UInt64, now: Instant
     ) throws(StartError) {
         self.configuration = configuration
-        dataFolder = folder.directory
+        dataDirectory = folder.directory
         identity = folder.identity
         generator = SeededGenerator(seed: seed)
         self.logStatus = logStatus
@@ -125,14 +133,15 @@ package struct NodeStart {
         lostDivergenceNotes.formUnion(
             recovery.report.damagedMetadata.compactMap { DivergenceNote.tablet(ofKey: $0) })
         if folder.isMigrated {
-            notices.append(Notice(.info, .nodeStarted, "migrated \(dataFolder) from release 0.1"))
+            notices.append(
+                Notice(.info, .nodeStarted, "converted \(dataDirectory) from release 0.1"))
         }
         noteRecovery(recovery.report)
         try removeOldSnapshots(folder)
         try removeOldReplicas(folder)
         do throws(FileError) {
             savedDirectory = try DirectoryFile.read(
-                from: dataFolder, fileSystem: fileSystem, keyring: folder.keys?.logKeyring)
+                from: dataDirectory, fileSystem: fileSystem, keyring: folder.keys?.logKeyring)
             try readListedMembers()
             try readRules()
             try readAbandonedTablets()
@@ -142,7 +151,7 @@ package struct NodeStart {
         }
         // A damaged directory can be from a formation that has not ended (Rule I1).
         guard hasEntries || listedMembers.isEmpty else {
-            throw .folder(.otherMembers(directory: dataFolder))
+            throw .folder(.otherMembers(directory: dataDirectory))
         }
         var recoveredTablets: [TabletID: RecoveredTablet] = [:]
         for tablet in recovery.tablets { recoveredTablets[tablet.tablet] = tablet }
@@ -162,7 +171,7 @@ package struct NodeStart {
             return
         }
         listedMembers = try ChangedList(
-            configuration: configuration, identity: identity, directory: dataFolder,
+            configuration: configuration, identity: identity, directory: dataDirectory,
             fileSystem: opening.fileSystem, keyring: opening.folderKeys?.logKeyring
         ).membersWithoutDirectory()
     }
@@ -170,7 +179,7 @@ package struct NodeStart {
     private mutating func readAbandonedTablets() throws(FileError) {
         guard !identity.lost.isEmpty else { return }
         let numbers = try NumberFile.abandonedTablets.read(
-            from: dataFolder, opening.fileSystem, keyring: opening.folderKeys?.logKeyring)
+            from: dataDirectory, opening.fileSystem, keyring: opening.folderKeys?.logKeyring)
         abandonedTablets = numbers.map { TabletID($0) }
     }
 
@@ -178,19 +187,19 @@ package struct NodeStart {
     private mutating func noteIgnoredFiles() throws(FileError) {
         guard let keyring = opening.folderKeys?.logKeyring else { return }
         for file in [DirectoryFile.file] + NumberFile.all.map(\.file) {
-            guard case .damaged = try file.content(in: dataFolder, opening.fileSystem, keyring)
+            guard case .damaged = try file.content(in: dataDirectory, opening.fileSystem, keyring)
             else { continue }
             notices.append(
                 Notice(
                     .warning, .fileDamaged,
-                    "\(dataFolder)/\(file.name) is damaged, and the node ignores it: check the disk"
+                    "\(dataDirectory)/\(file.name) is damaged, and the node ignores it: check the disk"
                 ))
         }
     }
 
     private mutating func readRules() throws(FileError) {
         let content: CheckedFile.Content<AccessRules> = try CheckedFile.rules.read(
-            from: dataFolder, opening.fileSystem, keyring: opening.folderKeys?.logKeyring)
+            from: dataDirectory, opening.fileSystem, keyring: opening.folderKeys?.logKeyring)
         switch content {
         case .whole(let saved): rules = saved
         case .missing:
@@ -284,7 +293,7 @@ package struct NodeStart {
 
     /// Deletes the folders of removed replicas, because a crash can come before the deletion. Their
     /// damaged stores that were set aside go as well.
-    private func removeOldReplicas(_ folder: NodeFolder) throws(StartError) {
+    private func removeOldReplicas(_ folder: DataDirectory) throws(StartError) {
         do throws(FileError) {
             for name in try opening.fileSystem.list(folder.tabletsDirectory) {
                 let isAside = name.hasSuffix(ReplicaOpening.damagedSuffix)
@@ -301,7 +310,7 @@ package struct NodeStart {
 
     /// Deletes the checkpoints of snapshot transfers that a crash has ended. Their links would keep
     /// unused tables on the disk.
-    private func removeOldSnapshots(_ folder: NodeFolder) throws(StartError) {
+    private func removeOldSnapshots(_ folder: DataDirectory) throws(StartError) {
         do throws(FileError) {
             try opening.fileSystem.removeTree(folder.snapshotsDirectory)
         } catch {
@@ -405,10 +414,9 @@ package struct NodeStart {
             // If the store ends before the log begins, only a snapshot can supply the missing
             // entries. The old store was set aside now, or before a crash during a rebuild.
             if opened.machine.appliedIndex < base {
-                var output = TabletOutput()
-                tablet.rebuild(because: loss ?? "it is not rebuilt yet", into: &output)
-                notices += output.notices
-            } else if opened.machine.appliedIndex >= record.birth.index, tablet.loss == nil {
+                notices +=
+                    tablet.start(.rebuild(because: loss ?? "it is not rebuilt yet"))?.notices ?? []
+            } else if opened.machine.appliedIndex >= record.birth.index, tablet.status.loss == nil {
                 // The replica lacks nothing, so it does not need a store that was set aside.
                 try opening.removeAside(record)
             }
@@ -433,9 +441,7 @@ package struct NodeStart {
                 replica: tablet.replica, epoch: identity.epoch, remedy: .rebuild, index: .zero)
         }
         guard let note, note.replica == tablet.replica, note.epoch == identity.epoch else { return }
-        var output = TabletOutput()
-        tablet.take(note, into: &output)
-        notices += output.notices
+        notices += tablet.start(.diverge(note))?.notices ?? []
     }
 
     /// Opens the store and the state machine of a replica. If their content is damaged, sets the
@@ -462,7 +468,7 @@ package struct NodeStart {
     }
 
     private mutating func reportLoss(of tablet: Tablet) {
-        guard let (count, last, end) = tablet.loss else { return }
+        guard let (count, last, end) = tablet.status.loss else { return }
         lostEntryCount += count
         notices.append(
             Notice(

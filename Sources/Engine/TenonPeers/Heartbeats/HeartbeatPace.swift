@@ -1,5 +1,5 @@
 package import TenonCore
-import TenonNodeBase
+import TenonNodeSettings
 
 /// The times of a node's heartbeats to its peers (Rule C9).
 ///

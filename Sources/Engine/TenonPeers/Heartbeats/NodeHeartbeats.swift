@@ -1,5 +1,6 @@
 package import TenonCore
-package import TenonNodeBase
+import TenonNodeSettings
+package import TenonPeerWire
 package import TenonRaft
 
 /// The heartbeats between this node and its peers, the routes to the peers, and the idle groups
@@ -58,8 +59,8 @@ package struct NodeHeartbeats {
     /// - Returns: the tablets whose groups may have to wake.
     mutating func setOthers(_ others: [NodeID]) -> [TabletID] {
         var affected: [TabletID] = []
-        for place in peers.indices where !others.contains(peers[place].node) {
-            affected += peers[place].following.giveUp() + peers[place].leading.tablets
+        for position in peers.indices where !others.contains(peers[position].node) {
+            affected += peers[position].following.giveUp() + peers[position].leading.tablets
         }
         peers.removeAll { !others.contains($0.node) }
         for node in others where index(of: node) == nil { peers.append(Peer(node: node)) }
@@ -72,10 +73,10 @@ package struct NodeHeartbeats {
     /// Returns the time of the next heartbeat, or an earlier time at which a peer counts as silent.
     func nextDeadline(patience: TimeSpan) -> Instant {
         var due = pace.next
-        for place in peers.indices {
-            due = min(due, peers[place].following.deadline(after: patience) ?? due)
-            if peers[place].pulse.wasFresh {
-                due = min(due, peers[place].pulse.expiry(bound: patience))
+        for index in peers.indices {
+            due = min(due, peers[index].following.deadline(after: patience) ?? due)
+            if peers[index].pulse.wasFresh {
+                due = min(due, peers[index].pulse.expiry(bound: patience))
             }
         }
         return due
@@ -115,15 +116,15 @@ package struct NodeHeartbeats {
 
     private mutating func measureRoutes(now: Instant) {
         roundTrips = RoundTrips()
-        for place in peers.indices {
-            var span = peers[place].pulse.distance.roundTrip
-            if let relay = peers[place].via.flatMap({ self[$0] }) {
+        for index in peers.indices {
+            var span = peers[index].pulse.distance.roundTrip
+            if let relay = peers[index].via.flatMap({ self[$0] }) {
                 // The relay's own way to the peer is hardly longer than a way through this node.
                 span = span + relay.pulse.distance.roundTrip * 2
-            } else if !peers[place].pulse.isFresh(now: now, bound: Self.distanceLife) {
+            } else if !peers[index].pulse.isFresh(now: now, bound: Self.distanceLife) {
                 continue
             }
-            roundTrips.add(span, to: peers[place].node)
+            roundTrips.add(span, to: peers[index].node)
         }
     }
 
@@ -147,16 +148,16 @@ package struct NodeHeartbeats {
     package mutating func answer(
         _ heartbeat: NodeHeartbeat, from node: NodeID, now: Instant, waking: inout FIFO<TabletID>
     ) -> NodeHeartbeatAnswer? {
-        guard let place = meet(heartbeat.boot, of: node, waking: &waking) else { return nil }
-        peers[place].pulse.told(heartbeat.reaches, now: now)
-        peers[place].pulse.isAiling = heartbeat.isAiling
-        peers[place].pulse.isClockDoubtful = heartbeat.isClockDoubtful
+        guard let index = meet(heartbeat.boot, of: node, waking: &waking) else { return nil }
+        peers[index].pulse.told(heartbeat.reaches, now: now)
+        peers[index].pulse.isAiling = heartbeat.isAiling
+        peers[index].pulse.isClockDoubtful = heartbeat.isClockDoubtful
         // After a restart of this node, the peer may still speak for groups that this boot does
         // not know.
-        if heartbeat.peerBoot == boot { peers[place].following.heard(heartbeat, now: now) }
+        if heartbeat.peerBoot == boot { peers[index].following.heard(heartbeat, now: now) }
         return NodeHeartbeatAnswer(
             boot: boot, peerBoot: heartbeat.boot, sentAt: heartbeat.sentAt, namedSet: heartbeat.set,
-            heldSet: peers[place].following.number, left: peers[place].following.left)
+            heldSet: peers[index].following.number, left: peers[index].following.left)
     }
 
     /// Notes the answer to a heartbeat.
@@ -165,12 +166,12 @@ package struct NodeHeartbeats {
     package mutating func heard(
         _ answer: NodeHeartbeatAnswer, from node: NodeID, now: Instant, waking: inout FIFO<TabletID>
     ) -> (confirmed: [TabletID], left: [TabletID])? {
-        guard answer.peerBoot == boot, let place = meet(answer.boot, of: node, waking: &waking),
-            peers[place].pulse.answered(sentAt: answer.sentAt, now: now)
+        guard answer.peerBoot == boot, let index = meet(answer.boot, of: node, waking: &waking),
+            peers[index].pulse.answered(sentAt: answer.sentAt, now: now)
         else { return nil }
-        delays.note(answerDelay: now.since(answer.sentAt + peers[place].pulse.distance.roundTrip))
-        let confirmed = peers[place].leading.answered(held: answer.heldSet, named: answer.namedSet)
-        return (confirmed, answer.left.filter { peers[place].leading.isHeld($0) })
+        delays.note(answerDelay: now.since(answer.sentAt + peers[index].pulse.distance.roundTrip))
+        let confirmed = peers[index].leading.answered(held: answer.heldSet, named: answer.namedSet)
+        return (confirmed, answer.left.filter { peers[index].leading.isHeld($0) })
     }
 
     /// Notes the boot of a peer. A new boot has forgotten all idle groups.
@@ -178,11 +179,11 @@ package struct NodeHeartbeats {
     private mutating func meet(
         _ boot: BootNumber, of node: NodeID, waking: inout FIFO<TabletID>
     ) -> Int? {
-        guard let place = index(of: node), boot >= peers[place].pulse.boot else { return nil }
-        peers[place].pulse.boot = boot
-        waking.append(contentsOf: peers[place].following.meet(boot))
-        waking.append(contentsOf: peers[place].leading.meet(boot))
-        return place
+        guard let position = index(of: node), boot >= peers[position].pulse.boot else { return nil }
+        peers[position].pulse.boot = boot
+        waking.append(contentsOf: peers[position].following.meet(boot))
+        waking.append(contentsOf: peers[position].leading.meet(boot))
+        return position
     }
 
     /// Whether a peer has found its own wall clock wrong, now or a short time ago.
@@ -199,30 +200,30 @@ package struct NodeHeartbeats {
         patience: TimeSpan, now: Instant, waking: inout FIFO<TabletID>, led: () -> [TabletID]
     ) -> [NodeID] {
         var lost: [NodeID] = []
-        for place in peers.indices {
-            if let deadline = peers[place].following.deadline(after: patience), now >= deadline {
+        for index in peers.indices {
+            if let deadline = peers[index].following.deadline(after: patience), now >= deadline {
                 reached(.quietGroupsWokenBySilence)
-                waking.append(contentsOf: peers[place].following.giveUp())
+                waking.append(contentsOf: peers[index].following.giveUp())
             }
-            let isFresh = peers[place].pulse.isFresh(now: now, bound: patience)
-            guard isFresh != peers[place].pulse.wasFresh else { continue }
-            peers[place].pulse.wasFresh = isFresh
+            let isFresh = peers[index].pulse.isFresh(now: now, bound: patience)
+            guard isFresh != peers[index].pulse.wasFresh else { continue }
+            peers[index].pulse.wasFresh = isFresh
             // Groups that became idle while the peer was unreachable must wake, so that the peer
             // gets the entries that it lacks.
-            let set = peers[place].leading
+            let set = peers[index].leading
             waking.append(contentsOf: isFresh ? led().filter { !set.contains($0) } : set.tablets)
-            if !isFresh { lost.append(peers[place].node) }
+            if !isFresh { lost.append(peers[index].node) }
         }
         return lost
     }
 
     /// Sends the changes of the sets that this node leads.
     mutating func sendChanges(epoch: Epoch, over links: inout PeerLinks) {
-        for place in peers.indices where peers[place].leading.hasUnsentChanges {
-            guard links[peers[place].node]?.isUp == true,
-                let change = peers[place].leading.takeChange(boot: boot, epoch: epoch)
+        for index in peers.indices where peers[index].leading.hasUnsentChanges {
+            guard links[peers[index].node]?.isUp == true,
+                let change = peers[index].leading.takeChange(boot: boot, epoch: epoch)
             else { continue }
-            links.send(.quietChange(change), to: peers[place].node)
+            links.send(.quietChange(change), to: peers[index].node)
         }
     }
 
@@ -230,30 +231,30 @@ package struct NodeHeartbeats {
     package mutating func apply(
         _ change: QuietChange, from node: NodeID, now: Instant, waking: inout FIFO<TabletID>
     ) -> QuietFollowing.Action {
-        guard change.peerBoot == boot, let place = meet(change.boot, of: node, waking: &waking)
+        guard change.peerBoot == boot, let index = meet(change.boot, of: node, waking: &waking)
         else { return .none }
-        return peers[place].following.apply(change, now: now)
+        return peers[index].following.apply(change, now: now)
     }
 
     /// Adds a group that is led here to the set for `node`, or renews its position.
     package mutating func announce(_ group: QuietGroup, to node: NodeID) {
-        guard let place = index(of: node) else { return }
-        if let told = peers[place].leading.point(of: group.tablet) {
+        guard let position = index(of: node) else { return }
+        if let told = peers[position].leading.point(of: group.tablet) {
             guard told != group.point else { return }
-            if told.term == group.point.term { return peers[place].leading.renew(group) }
-            peers[place].leading.leave(group.tablet)
+            if told.term == group.point.term { return peers[position].leading.renew(group) }
+            peers[position].leading.leave(group.tablet)
         }
-        peers[place].leading.join(group)
+        peers[position].leading.join(group)
     }
 
     /// Removes a group from all sets that this node leads.
     package mutating func withdraw(_ tablet: TabletID) {
-        for place in peers.indices { peers[place].leading.leave(tablet) }
+        for index in peers.indices { peers[index].leading.leave(tablet) }
     }
 
     /// Removes a group from the set for `node`.
     package mutating func withdraw(_ tablet: TabletID, from node: NodeID) {
-        if let place = index(of: node) { peers[place].leading.leave(tablet) }
+        if let position = index(of: node) { peers[position].leading.leave(tablet) }
     }
 
     /// Whether a group that is led here is in the set for `node`, confirmed or not.
@@ -264,19 +265,21 @@ package struct NodeHeartbeats {
     /// Returns the start of the newest round trip that speaks for a group that is led here; nil
     /// unless `node` holds the group.
     package func heardAt(_ tablet: TabletID, on node: NodeID) -> Instant? {
-        guard let place = index(of: node), peers[place].leading.isHeld(tablet) else { return nil }
-        return peers[place].pulse.answeredAt
+        guard let position = index(of: node), peers[position].leading.isHeld(tablet) else {
+            return nil
+        }
+        return peers[position].pulse.answeredAt
     }
 
     /// Notes that a group of `node` is not idle here.
     package mutating func stopFollowing(_ tablet: TabletID, under node: NodeID) {
-        if let place = index(of: node) { peers[place].following.leave(tablet) }
+        if let position = index(of: node) { peers[position].following.leave(tablet) }
     }
 
     /// Removes a group from all sets.
     package mutating func forget(_ tablet: TabletID) {
         withdraw(tablet)
-        for place in peers.indices { peers[place].following.leave(tablet) }
+        for index in peers.indices { peers[index].following.leave(tablet) }
     }
 
     // MARK: Routes
@@ -310,9 +313,9 @@ package struct NodeHeartbeats {
     /// - Returns: whether any route has changed.
     mutating func findWays(now: Instant, bound: TimeSpan) -> Bool {
         var isNew = false
-        for place in peers.indices {
-            let target = peers[place].node
-            let isDirect = peers[place].pulse.isFresh(now: now, bound: bound)
+        for index in peers.indices {
+            let target = peers[index].node
+            let isDirect = peers[index].pulse.isFresh(now: now, bound: bound)
             let relay =
                 isDirect
                 ? nil
@@ -320,9 +323,9 @@ package struct NodeHeartbeats {
                     $0.node != target && $0.pulse.isFresh(now: now, bound: bound)
                         && $0.pulse.reaches(target, now: now, bound: bound)
                 }?.node
-            if relay != nil, peers[place].via == nil { reached(.messagesRelayed) }
-            if relay != peers[place].via { isNew = true }
-            peers[place].via = relay
+            if relay != nil, peers[index].via == nil { reached(.messagesRelayed) }
+            if relay != peers[index].via { isNew = true }
+            peers[index].via = relay
         }
         return isNew
     }
@@ -331,8 +334,8 @@ package struct NodeHeartbeats {
     package func fresh(now: Instant, bound: TimeSpan) -> [NodeID] {
         var nodes: [NodeID] = []
         nodes.reserveCapacity(peers.count)
-        for place in peers.indices where peers[place].pulse.isFresh(now: now, bound: bound) {
-            nodes.append(peers[place].node)
+        for index in peers.indices where peers[index].pulse.isFresh(now: now, bound: bound) {
+            nodes.append(peers[index].node)
         }
         return nodes
     }

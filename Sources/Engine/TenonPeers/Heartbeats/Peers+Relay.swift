@@ -1,5 +1,7 @@
 package import TenonCore
-import TenonNodeBase
+import TenonDataDirectory
+import TenonNodeLoop
+import TenonPeerWire
 package import TenonRaft
 import TenonWire
 
@@ -78,7 +80,9 @@ extension Peers {
     }
 
     /// Handles relayed messages: passes them on to their receiver, or delivers them here.
-    func heard(_ relayed: RelayedMessages, from node: NodeID, now: Instant) {
+    func heard(
+        _ relayed: RelayedMessages, from node: NodeID, to listener: any PeerListener, now: Instant
+    ) {
         guard isFormed else { return }
         let origin = relayed.origin.identity.node
         if relayed.origin.receiver != id {
@@ -89,7 +93,8 @@ extension Peers {
         }
         guard isWelcome(relayed.origin, now: now) else { return reached(.relayRefused) }
         for message in relayed.messages {
-            listener?.received(.raft(message), from: origin, now: now)
+            tellNews(to: listener, now: now)
+            listener.received(.raft(message), from: origin, now: now)
         }
     }
 

@@ -1,5 +1,5 @@
 package import TenonCore
-package import TenonNodeBase
+package import TenonPeerWire
 
 /// The idle groups that a peer leads and this node follows (Rule C9). The peer keeps the same
 /// groups in a ``QuietSet``.
@@ -87,7 +87,7 @@ package struct QuietFollowing {
             groups.insert(group.tablet)
             leftByItself.remove(group.tablet)
         }
-        #if INVARIANT_CHECKS || DEBUG
+        #if INVARIANT_CHECKS
             precondition(
                 groups.isDisjoint(with: leftByItself),
                 "tablets \(groups.intersection(leftByItself).sorted()) are idle, and left the set")

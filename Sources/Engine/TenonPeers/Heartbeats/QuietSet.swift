@@ -1,5 +1,5 @@
 package import TenonCore
-import TenonNodeBase
+import TenonPeerWire
 import TenonRaft
 
 /// The idle groups that this node leads and a peer follows, as a numbered set (Rule C9). The peer
@@ -159,7 +159,8 @@ package struct QuietSet {
         // The peer lacks changes that were sent before the heartbeat, so these changes were lost.
         // They are sent again, unless a repetition is already on its way.
         if !isKnown || held < named, named >= repeatedAt {
-            (sentNumber, repeatedAt) = (isKnown ? held : 0, number)
+            sentNumber = isKnown ? held : 0
+            repeatedAt = number
         }
         guard isKnown else { return [] }
         let taken = changes.prefix { $0.number <= held }

@@ -35,7 +35,9 @@ struct SlackMeter {
     /// Computes the slack of a turn. `due` is the time of the node's next heartbeat.
     mutating func beginTurn(due: Instant, replicas: Int, now: Instant) {
         if now >= periodEnd {
-            (previous, current, periodEnd) = (current, (.zero, .zero), now + Self.period)
+            previous = current
+            current = (.zero, .zero)
+            periodEnd = now + Self.period
         }
         // The last turn may have moved the heartbeat into the past.
         let lateness = due == .zero ? .zero : now.since(max(due, lastTurn))

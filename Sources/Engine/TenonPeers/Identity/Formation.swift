@@ -103,16 +103,16 @@ package struct Formation: Sendable {
 
     /// Handles the identity that a peer has sent.
     package mutating func heard(_ peer: PeerIdentity) -> [Action] {
-        guard cluster == nil, let place = members.firstIndex(of: peer.node) else { return [] }
-        answers[place] = peer
+        guard cluster == nil, let index = members.firstIndex(of: peer.node) else { return [] }
+        answers[index] = peer
         if peer.hasEntries { return meetMember(peer) }
         return decide()
     }
 
     /// Forgets the answer of a node whose link broke, because the answer may be outdated.
     package mutating func lost(_ node: NodeID) {
-        guard cluster == nil, let place = members.firstIndex(of: node) else { return }
-        answers[place] = nil
+        guard cluster == nil, let index = members.firstIndex(of: node) else { return }
+        answers[index] = nil
         completeSince = nil
     }
 
@@ -137,8 +137,8 @@ package struct Formation: Sendable {
     private mutating func decide(now: Instant? = nil) -> [Action] {
         guard case .gathering = phase, me == founder else { return [] }
         var known = ownCluster
-        for (place, node) in members.enumerated() where node != me {
-            guard let answer = answers[place] else {
+        for (index, node) in members.enumerated() where node != me {
+            guard let answer = answers[index] else {
                 if isPlanted(.twoEmptyNodesFoundCluster), isQuorum(answers.count { $0 != nil }) {
                     continue
                 }
@@ -195,11 +195,11 @@ package struct Formation: Sendable {
 
     /// Handles a node's report that the node has saved the cluster ID.
     package mutating func acknowledgement(of cluster: ClusterID, from node: NodeID) -> [Action] {
-        guard me == founder, let place = members.firstIndex(of: node) else { return [] }
+        guard me == founder, let index = members.firstIndex(of: node) else { return [] }
         // A node that still asks has missed the announcement, because its link was down.
         if case .formed(cluster) = phase { return [.announce(cluster, to: [node])] }
         guard case .saved(cluster) = phase else { return [] }
-        acknowledged[place] = true
+        acknowledged[index] = true
         let isComplete = members.indices.allSatisfy { members[$0] == me || acknowledged[$0] }
         let suffices =
             isPlanted(.twoEmptyNodesFoundCluster) && isQuorum(acknowledged.count(where: \.self))

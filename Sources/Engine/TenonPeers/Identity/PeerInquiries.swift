@@ -3,7 +3,7 @@ package import TenonWire
 
 /// Questions to the other nodes about a peer whose boot is new to this node (Rule I2).
 ///
-/// An operator can replace a peer's data folder by an older copy. A node that remembers a later
+/// An operator can replace a peer's data directory by an older copy. A node that remembers a later
 /// boot of the peer refuses this copy. But a node that was away during the later boot would accept
 /// the copy. These two nodes could then elect a leader that lacks acknowledged writes.
 ///

@@ -1,15 +1,15 @@
 package import TenonCore
-package import TenonNodeBase
+package import TenonPeerWire
 package import TenonWire
 
 /// Decides which peers this node accepts, and remembers these peers (Rule I2).
 ///
 /// The registry refuses a peer for each of these reasons:
 ///
-/// - There is no common protocol version, or the peer lacks this node's logic version (Rule U1).
+/// - There is no common protocol version, or the peer lacks this node's cluster version (Rule U1).
 /// - The peer belongs to another cluster, or a recovery has ended its epoch (Rule C10).
 /// - The peer is not a member, looks for another node, or has other common settings.
-/// - The data folder differs from the remembered folder, because the node was wiped.
+/// - The data directory differs from the remembered folder, because the node was wiped.
 /// - The folder's `BootHistory` lacks the remembered boot or log position. The folder was then
 ///   replaced by an older copy, or was cloned.
 /// - The folder lacks an *objection*: another node's memory that has exposed an earlier process of
@@ -98,16 +98,16 @@ package struct PeerRegistry: Sendable {
     /// Whether an objection has refuted the last hello of `node`.
     func isRefuted(_ node: NodeID) -> Bool { refuted.contains(node) }
 
-    /// Returns the newest logic version that a peer knows; nil before its first hello.
-    func program(of node: NodeID) -> LogicVersion? { hellos[node]?.logicVersion }
+    /// Returns the newest cluster version that a peer knows; nil before its first hello.
+    func program(of node: NodeID) -> ClusterVersion? { hellos[node]?.clusterVersion }
 
     /// Returns the reason to refuse `hello`; nil if this node accepts the peer.
     ///
     /// - Parameters:
     ///   - cluster: the cluster of this node; ``ClusterID/none`` before the formation.
-    ///   - logic: the logic version in this node's data folder.
+    ///   - logic: the cluster version that each member's program must know.
     package func refusal(
-        of hello: PeerHello, cluster: ClusterID, epoch: Epoch, logic: LogicVersion = .first
+        of hello: PeerHello, cluster: ClusterID, epoch: Epoch, logic: ClusterVersion = .oldestLive
     ) -> String? {
         let peer = hello.identity
         guard hello.versions.agreed(with: .current) != nil else {
@@ -115,10 +115,12 @@ package struct PeerRegistry: Sendable {
                 + "\(hello.versions.newest), this node \(ProtocolRange.current.oldest) to "
                 + "\(ProtocolRange.current.newest): install the same release of tenon on all nodes"
         }
-        // A replica stops at an entry whose logic version it does not know.
-        guard hello.logicVersion >= logic else {
-            return "it applies entries up to logic version \(hello.logicVersion), and the cluster "
-                + "needs version \(logic): install a newer release of tenon there"
+        // A replica stops at an entry whose cluster version it does not know.
+        guard hello.clusterVersion >= logic else {
+            let flag = hello.clusterVersion < .oldestLive ? ", and start it with --migrate" : ""
+            return
+                "it applies entries up to logic version \(hello.clusterVersion), and the cluster "
+                + "needs version \(logic): install a newer release of tenon there\(flag)"
         }
         // This check precedes the check of members. A lost node is no longer a member, and must get
         // this reason.

@@ -1,6 +1,9 @@
 package import TenonCore
+import TenonDataDirectory
 import TenonLog
-package import TenonNodeBase
+import TenonNodeLoop
+import TenonNodeSettings
+package import TenonPeerWire
 package import TenonWire
 
 /// The check of a peer's identity, and the end of a node whose folder must not serve again.
@@ -8,17 +11,16 @@ extension Peers {
     /// Returns the hello that this node sends to `receiver` on a new link.
     package func hello(to receiver: NodeID, stream: PeerStream) -> PeerHello {
         var hello = PeerHello(
-            logicVersion: configuration.logicVersions.upperBound, stream: stream,
+            clusterVersion: configuration.clusterVersions.upperBound, stream: stream,
             receiver: receiver,
             identity: PeerIdentity(
                 cluster: identity.cluster, node: id, folder: identity.folder,
                 boot: identity.boot, nonce: identity.nonce, epoch: identity.epoch,
                 hasEntries: loop.log.hasRecords, logPosition: standing.history.current.position,
                 memberListDigest: identity.memberListDigest))
-        guard isFormed, identity.logicVersion >= .aging else { return hello }
+        guard isFounded else { return hello }
         hello.address = cluster.addresses.own
         if cluster.directory.node(receiver) == nil { hello.unlistedIn = cluster.directory.version }
-        guard identity.logicVersion >= .combining else { return hello }
         hello.identity.logPosition = loop.log.promisedPosition
         hello.boots = standing.history.starts
         hello.remembered = registry.evidence(about: receiver).map(\.point)
@@ -36,16 +38,17 @@ extension Peers {
     package func heard(_ hello: PeerHello, isAnswer: Bool = false, now: Instant) -> String? {
         if let reason = cutOff(by: hello, isAnswer: isAnswer, now: now) { return reason }
         if let reason = endIfWiped(by: hello) { return reason }
+        migration?.met(hello.identity.node, running: hello.clusterVersion)
         if let reason = registry.refusal(
             of: hello, cluster: identity.cluster, epoch: identity.epoch,
-            logic: identity.logicVersion)
+            logic: max(identity.clusterVersion, configuration.clusterVersions.lowerBound))
         {
             reached(.strangerRefused)
             saveMemory(of: hello.identity.node)
             links.noteProblem(reason, of: hello.identity.node)
             return reason
         }
-        if isFormed && hello.identity.cluster == .none, !isPlanted(.wipedNodeVotes) {
+        if isFounded && hello.identity.cluster == .none, !isPlanted(.wipedNodeVotes) {
             let reason =
                 "node \(hello.identity.node) comes with an empty folder to a cluster that is "
                 + "formed: wiped: join as a new node"
@@ -65,13 +68,18 @@ extension Peers {
         if let reason = endIfOutdated(by: hello, isAnswer: isAnswer) { return reason }
         // A node starts with a directory that lists it, so only a removal explains a later
         // directory without it.
-        if isFormed, hello.unlistedIn > .zero, hello.unlistedIn >= cluster.directory.version {
+        if isFounded, hello.unlistedIn > .zero, hello.unlistedIn >= cluster.directory.version {
             endAsRemoved()
             return loop.effects.halt
         }
         doubtNewSpeaker(hello.identity)
         registry.greeted(by: hello)
         cluster.addresses.greeted(by: hello)
+        // A member whose copy of the directory lacks this node sends nothing but its hello.
+        if hello.unlistedIn > .zero {
+            migration?.heard(
+                copy: hello.unlistedIn, of: hello.identity.node, running: hello.clusterVersion)
+        }
         if !beginInquiryIfNeeded(hello, now: now) { welcome(hello, now: now) }
         perform(formation.heard(hello.identity), now: now)
         return nil
@@ -89,7 +97,7 @@ extension Peers {
         let peer = hello.identity
         updateAddress(of: peer.node) { $0.accepted(hello) }
         // The peer's first messages can arrive before this node's own link to the peer is up.
-        listener?.welcomed(peer.node, now: now)
+        news.append(.welcomed(peer.node))
         let isSkipped = isPlanted(.newBootNotSaved) && registry.memory(of: peer.node) != nil
         guard let memory = registry.remember(peer, now: now), !isSkipped else { return }
         remember(memory, of: peer.node)
@@ -210,14 +218,15 @@ extension Peers {
     /// next start then refuses to serve. The caller calls this method after the node has halted and
     /// its writes of the identity have ended. Blocks the thread.
     package func recordFence() throws(FileError) {
-        try standing.record(in: loop.dataFolder, loop.fileSystem)
+        try standing.record(in: loop.dataDirectory, loop.fileSystem)
         guard identity.fencedBy > identity.epoch else { return }
-        try NodeFolder.write(
-            identity, in: loop.dataFolder, fileSystem: loop.fileSystem, keys: loop.folderKeys)
+        try DataDirectory.write(
+            identity, in: loop.dataDirectory, fileSystem: loop.fileSystem, keys: loop.folderKeys)
     }
 
     /// Ends this node for good, because a newer directory does not list it.
     package func endAsRemoved() {
+        loop.effects.isRemoved = true
         loop.haltForGood(
             "this node was removed from the cluster, or a recovery has lost its join: keep its "
                 + "folder until all tablets serve; to come back it joins as a new node, with an "

@@ -1,17 +1,21 @@
 package import TenonCore
-package import TenonNodeBase
+package import TenonDataDirectory
+package import TenonNodeLoop
+import TenonNodeSettings
+import TenonPeerWire
 import TenonWire
 
-/// The formation of the cluster (Rule I1), and the identity in the data folder.
+/// The formation of the cluster (Rule I1), and the identity in the data directory.
 extension Peers {
     /// Begins the formation, or goes on with one that a restart has interrupted.
     package func beginFormation(now: Instant) { perform(formation.start(), now: now) }
 
-    /// Repeats the messages of the formation, which may be lost.
+    /// Repeats the messages of the formation or of a migration, which may be lost.
     package func continueFormation(now: Instant) {
         let reminders = formation.reminders()
         if !reminders.isEmpty { reached(.formationRepeated) }
         perform(reminders + formation.tick(now: now), now: now)
+        continueMigration()
     }
 
     /// Carries out the decisions of the ``Formation``.
@@ -33,7 +37,7 @@ extension Peers {
             for node in nodes { links.send(.announceCluster(cluster), to: node) }
         case .begin(let cluster):
             loop.notice(.info, .clusterFormed, "the cluster is formed: \(cluster)")
-            listener?.clusterFormed(now: now)
+            news.append(.clusterFormed)
             loop.wantTurn()
         case .refuse(let reason):
             reached(.folderRefused)
@@ -41,13 +45,14 @@ extension Peers {
         }
     }
 
-    /// Writes the identity to the data folder. The node uses it when the write is durable.
+    /// Writes the identity to the data directory. The node uses it when the write is durable.
     func save(_ changed: FolderIdentity) { writeIdentity(changed, for: .saveIdentity(changed)) }
 
     /// Starts a job that writes the identity, under the newest key if the folder has keys.
     package func writeIdentity(_ changed: FolderIdentity, for purpose: JobPurpose) {
-        let dataFolder = loop.dataFolder
-        let (fileSystem, keys) = (loop.fileSystem, loop.folderKeys)
+        let dataDirectory = loop.dataDirectory
+        let fileSystem = loop.fileSystem
+        let keys = loop.folderKeys
         // A recovery must find the members in each folder that belongs to a cluster (Rule C10).
         let isFounding = identity.cluster != changed.cluster && !isPlanted(.foundersNotSaved)
         let founders = isFounding ? cluster.directory : nil
@@ -56,17 +61,19 @@ extension Peers {
             perform: BackgroundJob.changingFiles { () throws(FileError) in
                 if let founders {
                     try DirectoryFile.write(
-                        founders, in: dataFolder, fileSystem: fileSystem, keyring: keys?.logKeyring)
+                        founders, in: dataDirectory, fileSystem: fileSystem,
+                        keyring: keys?.logKeyring)
                 }
-                try NodeFolder.write(changed, in: dataFolder, fileSystem: fileSystem, keys: keys)
+                try DataDirectory.write(
+                    changed, in: dataDirectory, fileSystem: fileSystem, keys: keys)
             })
     }
 
     /// Uses an identity whose write is durable.
     package func identitySaved(_ changed: FolderIdentity, now: Instant) {
-        guard changed.logicVersion == identity.logicVersion else {
-            identity.logicVersion = changed.logicVersion
-            return followLogic()
+        guard changed.clusterVersion == identity.clusterVersion else {
+            identity.clusterVersion = changed.clusterVersion
+            return migration == nil ? followLogic() : endMigration(now: now)
         }
         identity = changed
         perform(formation.saved(changed.cluster), now: now)
@@ -75,37 +82,36 @@ extension Peers {
 
 /// A node's part in the last step of an upgrade (Rule U1):
 ///
-///     1. tablet 1 commits the required logic version V
-///     2. each node saves V in its data folder, and tells the directory's leader
+///     1. tablet 1 commits the required cluster version V
+///     2. each node saves V in its data directory, and tells the directory's leader
 ///     3. after all members have done so, tablet 1 commits V as the version in force
 ///
 /// So an old program never meets an entry, a file or a message of version V.
 extension Peers {
-
-    /// Returns the newest logic version that a member knows; nil if the member does not answer.
-    package func program(of node: NodeID) -> LogicVersion? {
-        guard node != id else { return configuration.logicVersions.upperBound }
+    /// Returns the newest cluster version that a member knows; nil if the member does not answer.
+    package func program(of node: NodeID) -> ClusterVersion? {
+        guard node != id else { return configuration.clusterVersions.upperBound }
         return isAnswering(node) ? registry.program(of: node) : nil
     }
 
-    /// Saves the required version in the data folder, or reports that it is saved. Runs after each
-    /// announcement of the directory's leader, so a lost report is repeated.
+    /// Saves the required version in the data directory, or reports that it is saved. Runs after
+    /// each announcement of the directory's leader, so a lost report is repeated.
     package func followLogic() {
         let logic = cluster.directory.logic
-        guard logic.required > identity.logicVersion else {
-            if identity.logicVersion > logic.inForce, cluster.directory.version > .zero {
-                tell(.logicSaved(identity.logicVersion), to: cluster.leader)
+        guard logic.required > identity.clusterVersion else {
+            if identity.clusterVersion > logic.inForce, cluster.directory.version > .zero {
+                tell(.logicSaved(identity.clusterVersion), to: cluster.leader)
             }
             return
         }
-        guard configuration.logicVersions.contains(logic.required) else {
+        guard configuration.clusterVersions.contains(logic.required) else {
             loop.haltForGood(
-                "the cluster needs \(logic.required.remedy(for: configuration.logicVersions))")
+                "the cluster has \(logic.required.remedy(for: configuration.clusterVersions))")
             return
         }
         guard !loop.jobs.isSavingIdentity else { return }
         var changed = identity
-        changed.logicVersion = logic.required
+        changed.clusterVersion = logic.required
         save(changed)
     }
 }

@@ -1,6 +1,9 @@
 package import TenonCore
+import TenonDataDirectory
 import TenonLog
-import TenonNodeBase
+import TenonNodeLoop
+import TenonNodeSettings
+import TenonPeerWire
 import TenonRaft
 import TenonWire
 
@@ -23,7 +26,7 @@ extension Peers {
     /// Demands an inquiry about a process that does not speak for its node here yet, even if its boot
     /// is known. Without a speaker, this node may have let another node go on with a rival.
     func doubtNewSpeaker(_ peer: PeerIdentity) {
-        guard isFormed, !isSpeaker(peer.nonce, of: peer.node), !isPlanted(.knownBootUnasked) else {
+        guard isFounded, !isSpeaker(peer.nonce, of: peer.node), !isPlanted(.knownBootUnasked) else {
             return
         }
         inquiries.doubt(peer.node)
@@ -33,7 +36,7 @@ extension Peers {
     /// peer's messages. Begins the inquiry if so.
     func beginInquiryIfNeeded(_ hello: PeerHello, now: Instant) -> Bool {
         // Before the cluster is formed, no node has voted or acknowledged an entry.
-        guard isFormed, !isPlanted(.newLifeUnasked) else { return false }
+        guard isFounded, !isPlanted(.newLifeUnasked) else { return false }
         let node = hello.identity.node
         guard
             registry.isNewBoot(hello.identity) || inquiries.isDoubted(node)
@@ -69,7 +72,7 @@ extension Peers {
     func askedAbout(_ peer: NodeID, nonce: UInt64, by node: NodeID, now: Instant) {
         var answer = PeerMemoryAnswer(node: peer, nonce: nonce, memory: registry.memory(of: peer))
         if let own = registry.speaker(of: peer)?.identity, own.nonce != nonce,
-            identity.logicVersion >= .combining, !isPlanted(.rivalConcealed)
+            !isPlanted(.rivalConcealed)
         {
             answer.hasRival =
                 hasRunningRival(of: peer, nonce: nonce, now: now)
@@ -88,9 +91,8 @@ extension Peers {
         }
         if let told = answer.memory, let reason = registry.object(with: told, to: peer) {
             reached(.lifeRefusedByHearsay)
-            // An older program knows only one memory of each peer (Rule U1).
-            let bit = identity.logicVersion >= .combining ? PeerRegistry.objectionBit : 0
-            loop.log.append([.metadata(key: bit | UInt64(peer.rawValue), value: told.encoded())])
+            let key = PeerRegistry.objectionBit | UInt64(peer.rawValue)
+            loop.log.append([.metadata(key: key, value: told.encoded())])
             inquiries.cancel(about: peer)
             links.noteProblem(reason, of: peer)
             loop.effects.peersToClose.append((peer, reason))
@@ -129,7 +131,7 @@ extension Peers {
 
     /// Ends each inquiry that all nodes have answered, or that has taken too long. Then handles
     /// the messages of the peer.
-    package func continueInquiries(now: Instant) {
+    package func continueInquiries(to listener: any PeerListener, now: Instant) {
         guard !inquiries.isEmpty else { return }
         let isStarting = now.since(loop.schedule.started) < Self.handshakesMax
         inquiries.prolong(until: now + inquiryPatience) { node in
@@ -145,7 +147,7 @@ extension Peers {
             if registry.isRefuted(peer.node) { continue }
             welcome(inquiry.hello, now: now)
             for held in inquiry.held {
-                received(held.frame, from: peer.node, held.stream, now: now)
+                received(held.frame, from: peer.node, held.stream, to: listener, now: now)
             }
         }
     }

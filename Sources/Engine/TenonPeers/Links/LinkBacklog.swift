@@ -1,5 +1,5 @@
 import TenonCore
-import TenonNodeBase
+import TenonPeerWire
 
 /// The encoded messages that wait for the window of a connection.
 ///

@@ -2,9 +2,9 @@ import TenonCore
 
 /// The bound for the unconfirmed bytes of a connection to a peer (Rule Q5).
 ///
-/// A round trip above the shortest one is time in a queue. The window grows while this time is under
-/// ``queueGoal``, and shrinks otherwise. So it settles at the measured rate times the sum of the
-/// shortest round trip and the goal, however many connections share the line.
+/// A round trip above the shortest one is time in a queue. The window grows while this time is
+/// under ``queueGoal``, and shrinks otherwise. So it settles at the measured rate times the sum of
+/// the shortest round trip and the goal, however many connections share the line.
 /// Docs/Design/Lines.md gives the reasons.
 struct LinkWindow {
     /// The time that bytes should wait in the buffers of a full line, in microseconds.
@@ -66,7 +66,8 @@ struct LinkWindow {
     mutating func reset() {
         let position = sent
         self = LinkWindow()
-        (sent, confirmed) = (position, position)
+        sent = position
+        confirmed = position
     }
 
     mutating func note(roundTrip: TimeSpan) {

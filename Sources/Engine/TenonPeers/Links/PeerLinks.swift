@@ -1,5 +1,6 @@
 import TenonCore
-import TenonNodeBase
+import TenonNodeLoop
+import TenonPeerWire
 import TenonRaft
 import TenonWire
 
@@ -64,7 +65,9 @@ struct PeerLinks {
 
     /// Creates the links. `nonce` names this boot, and `compresses` concerns entries on full lines.
     init(others: [NodeID], nonce: UInt64, compresses: Bool) {
-        (all, self.nonce, self.compresses) = ([], nonce, compresses)
+        all = []
+        self.nonce = nonce
+        self.compresses = compresses
         setOthers(others)
     }
 
@@ -86,93 +89,96 @@ struct PeerLinks {
         index(of: node).map { stream == .consensus ? all[$0].consensus : all[$0].bulk }
     }
 
-    /// Notes that a stream is up. `logic` is the newest logic version that both programs know.
-    mutating func up(_ node: NodeID, _ stream: PeerStream, logic: LogicVersion) {
-        guard let place = index(of: node) else { return }
+    /// Notes that a stream is up.
+    mutating func up(_ node: NodeID, _ stream: PeerStream) {
+        guard let position = index(of: node) else { return }
         let isOff = isPlanted(.flowControlOff) || isPlanted(.frameUnbounded)
-        flow(of: node, stream)?.reset(isPaced: logic >= .combining && !isOff)
+        flow(of: node, stream)?.reset(isPaced: !isOff)
         switch stream {
         case .consensus:
-            all[place].isUp = true
-            all[place].isUntried = false
-            all[place].isGone = false
-            all[place].problem = ""
-        case .bulk: all[place].isBulkUp = true
+            all[position].isUp = true
+            all[position].isUntried = false
+            all[position].isGone = false
+            all[position].problem = ""
+        case .bulk: all[position].isBulkUp = true
         }
     }
 
     /// Notes that a stream to a peer is down.
     /// - Parameter isReset: whether the peer's host refused or closed the connection.
     mutating func down(_ node: NodeID, _ stream: PeerStream, problem: String, isReset: Bool) {
-        guard let place = index(of: node) else { return }
+        guard let position = index(of: node) else { return }
         flow(of: node, stream)?.reset(isPaced: false)
         switch stream {
         case .consensus:
             // If the peer closes a working link, its process may still run.
-            all[place].isGone = isReset && !all[place].isUp
-            all[place].isUp = false
-            all[place].isUntried = false
-            all[place].problem = problem
-            all[place].outbox = PeerOutbox()
-            all[place].unwrittenBytes = 0
-        case .bulk: all[place].isBulkUp = false
+            all[position].isGone = isReset && !all[position].isUp
+            all[position].isUp = false
+            all[position].isUntried = false
+            all[position].problem = problem
+            all[position].outbox = PeerOutbox()
+            all[position].unwrittenBytes = 0
+        case .bulk: all[position].isBulkUp = false
         }
     }
 
     mutating func noteProblem(_ problem: String, of node: NodeID) {
-        guard let place = index(of: node) else { return }
-        all[place].problem = problem
+        guard let position = index(of: node) else { return }
+        all[position].problem = problem
     }
 
     /// Queues a message, which leaves at the end of the turn. If the link is down, the message is
     /// dropped, because every sender repeats its messages.
     mutating func send(_ message: NodeMessage, to node: NodeID) {
-        guard let place = index(of: node), all[place].isUp else { return }
+        guard let position = index(of: node), all[position].isUp else { return }
         sentCount += 1
         switch message {
         case .relayed(let relayed):
-            if all[place].consensus.admits(relayed.bytesEstimate, from: .relay) {
-                if !all[place].outbox.append(message) { droppedAsTooLong += 1 }
+            if all[position].consensus.admits(relayed.bytesEstimate, from: .relay) {
+                if !all[position].outbox.append(message) { droppedAsTooLong += 1 }
                 return
             }
             let (passing, waiting) = relayed.dividedForFullLine()
-            if !passing.messages.isEmpty { _ = all[place].outbox.append(.relayed(passing)) }
-            let queued = all[place].consensus.count(of: .relay)
-            guard let waiting = all[place].relayQueue.admit(waiting, behind: queued) else { return }
-            send(.relayed(waiting), of: waiting.bytesEstimate, from: .relay, at: place)
-        case .cluster, .repairAnswer, .transaction:
-            guard all[place].consensus.isPaced else { fallthrough }
-            if let long = all[place].outbox.append(message, ifAtMost: Self.shortBytesMax) {
-                enqueue(long, from: .other, at: place)
+            if !passing.messages.isEmpty { _ = all[position].outbox.append(.relayed(passing)) }
+            let queued = all[position].consensus.count(of: .relay)
+            guard let waiting = all[position].relayQueue.admit(waiting, behind: queued) else {
+                return
             }
-        default: if !all[place].outbox.append(message) { droppedAsTooLong += 1 }
+            send(.relayed(waiting), of: waiting.bytesEstimate, from: .relay, at: position)
+        case .cluster, .repairAnswer, .transaction:
+            guard all[position].consensus.isPaced else { fallthrough }
+            if let long = all[position].outbox.append(message, ifAtMost: Self.shortBytesMax) {
+                enqueue(long, from: .other, at: position)
+            }
+        default: if !all[position].outbox.append(message) { droppedAsTooLong += 1 }
         }
     }
 
     /// Queues an append, which leaves when the window has space.
     mutating func send(append: RaftMessage, to node: NodeID) {
-        guard let place = index(of: node), all[place].isUp else { return }
+        guard let position = index(of: node), all[position].isUp else { return }
         sentCount += 1
         send(
-            .raft(append), of: append.encodedBytesEstimate, from: .tablet(append.tablet), at: place)
+            .raft(append), of: append.encodedBytesEstimate, from: .tablet(append.tablet),
+            at: position)
     }
 
     private mutating func send(
-        _ message: NodeMessage, of bytes: Int, from source: LinkBacklog.Source, at place: Int
+        _ message: NodeMessage, of bytes: Int, from source: LinkBacklog.Source, at index: Int
     ) {
-        if all[place].consensus.admits(bytes, from: source) {
-            if !all[place].outbox.append(message) { droppedAsTooLong += 1 }
+        if all[index].consensus.admits(bytes, from: source) {
+            if !all[index].outbox.append(message) { droppedAsTooLong += 1 }
         } else {
             var writer = ByteWriter(capacity: bytes + 1)
             message.encode(to: &writer)
-            enqueue(Bytes(writer.take()), from: source, at: place)
+            enqueue(Bytes(writer.take()), from: source, at: index)
         }
     }
 
-    private mutating func enqueue(_ message: Bytes, from source: LinkBacklog.Source, at place: Int)
+    private mutating func enqueue(_ message: Bytes, from source: LinkBacklog.Source, at index: Int)
     {
         guard message.count <= PeerOutbox.messageBytesMax else { return droppedAsTooLong += 1 }
-        all[place].consensus.enqueue(message, from: source)
+        all[index].consensus.enqueue(message, from: source)
     }
 
     /// Returns the number of messages that were dropped as too long for a frame, since the last
@@ -187,38 +193,38 @@ struct PeerLinks {
     /// Returns the bytes of a tablet's entries that the link to a node accepts now; nil if the link
     /// is down, and drops them.
     func freeBytes(for tablet: TabletID, to node: NodeID) -> Int? {
-        guard !isPlanted(.frameUnbounded), let place = index(of: node), all[place].isUp
+        guard !isPlanted(.frameUnbounded), let position = index(of: node), all[position].isUp
         else { return nil }
-        let flow = all[place].consensus
-        return flow.holds(.tablet(tablet)) ? 0 : min(flow.space, all[place].freeBytes)
+        let flow = all[position].consensus
+        return flow.holds(.tablet(tablet)) ? 0 : min(flow.space, all[position].freeBytes)
     }
 
     /// Whether a link takes an append of `tablet`. If it `yields`, waiting tablets must still be
     /// able to continue after it.
     func takesOldEntries(of tablet: TabletID, to node: NodeID, _ yields: Bool) -> Bool {
-        guard let place = index(of: node), all[place].isUp else { return false }
-        return !all[place].consensus.holds(.tablet(tablet))
-            && all[place].freeBytes > (yields ? PeerLinks.linkBytesMax / 4 * 3 : 0)
+        guard let position = index(of: node), all[position].isUp else { return false }
+        return !all[position].consensus.holds(.tablet(tablet))
+            && all[position].freeBytes > (yields ? PeerLinks.linkBytesMax / 4 * 3 : 0)
     }
 
     /// Notes the number of bytes for a node that the server has not yet written to the socket.
     /// - Returns: whether tablets that wait for the link can continue.
     mutating func holds(_ bytes: Int, for node: NodeID) -> Bool {
         precondition(bytes >= 0, "\(bytes) unwritten bytes for node \(node)")
-        guard let place = index(of: node) else { return false }
-        all[place].unwrittenBytes = bytes
-        return hasRoomForWaiting(at: place)
+        guard let position = index(of: node) else { return false }
+        all[position].unwrittenBytes = bytes
+        return hasRoomForWaiting(at: position)
     }
 
-    private func hasRoomForWaiting(at place: Int) -> Bool {
-        !all[place].waiting.isEmpty
-            && (!all[place].isUp || all[place].freeBytes >= PeerLinks.linkBytesMax / 2)
+    private func hasRoomForWaiting(at index: Int) -> Bool {
+        !all[index].waiting.isEmpty
+            && (!all[index].isUp || all[index].freeBytes >= PeerLinks.linkBytesMax / 2)
     }
 
     mutating func wait(_ tablet: TabletID, for node: NodeID) {
-        guard let place = index(of: node) else { return }
+        guard let position = index(of: node) else { return }
         // A tablet with a waiting append joins the queue when that append has left.
-        if !all[place].consensus.holds(.tablet(tablet)) { all[place].waiting.append(tablet) }
+        if !all[position].consensus.holds(.tablet(tablet)) { all[position].waiting.append(tablet) }
     }
 
     /// The largest number of waiting tablets that continue in a turn, for each link.
@@ -227,9 +233,9 @@ struct PeerLinks {
     /// Removes and returns the tablets that have waited longest for links that now have space.
     mutating func takeResumed() -> [TabletID] {
         var resumed: [TabletID] = []
-        for place in all.indices where hasRoomForWaiting(at: place) {
+        for index in all.indices where hasRoomForWaiting(at: index) {
             for _ in 0..<PeerLinks.resumedPerTurn {
-                guard let tablet = all[place].waiting.takeFirst() else { break }
+                guard let tablet = all[index].waiting.takeFirst() else { break }
                 resumed.append(tablet)
             }
         }
@@ -242,9 +248,9 @@ struct PeerLinks {
 
     /// Lets the time of all windows pass.
     func beat(now: Instant, wallTime: WallTime) {
-        for place in all.indices {
-            all[place].consensus.beat(now: now, wallTime: wallTime)
-            all[place].bulk.beat(now: now, wallTime: wallTime)
+        for index in all.indices {
+            all[index].consensus.beat(now: now, wallTime: wallTime)
+            all[index].bulk.beat(now: now, wallTime: wallTime)
         }
     }
 
@@ -268,13 +274,13 @@ struct PeerLinks {
     /// Adds the frames of this turn to `effects`. Each frame begins with this node's durable log
     /// position (Rule I2).
     mutating func takeFrames(logPosition: UInt64, now: Instant, into effects: inout Effects) {
-        for place in all.indices {
-            if !all[place].outbox.isEmpty || all[place].consensus.hasNext {
+        for index in all.indices {
+            if !all[index].outbox.isEmpty || all[index].consensus.hasNext {
                 if effects.peerOutput.isEmpty { effects.peerOutput.reserveCapacity(all.count) }
-                all[place].takeFrames(of: .consensus, logPosition, now: now, into: &effects)
+                all[index].takeFrames(of: .consensus, logPosition, now: now, into: &effects)
             }
-            if all[place].bulk.hasNext {
-                all[place].takeFrames(of: .bulk, logPosition, now: now, into: &effects)
+            if all[index].bulk.hasNext {
+                all[index].takeFrames(of: .bulk, logPosition, now: now, into: &effects)
             }
         }
     }
@@ -288,7 +294,8 @@ extension PeerLinks.Link {
         precondition(
             stream == .bulk ? isBulkUp && outbox.isEmpty : isUp,
             "\(outbox.bytes) B of messages wait for node \(node), whose link is down")
-        let (node, flow) = (node, stream == .consensus ? consensus : bulk)
+        let node = node
+        let flow = stream == .consensus ? consensus : bulk
         var bytes = 0
         repeat {
             // The peer handles only whole frames, so a mark ends its frame.

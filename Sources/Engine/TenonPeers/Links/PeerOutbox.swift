@@ -1,5 +1,5 @@
 import TenonCore
-package import TenonNodeBase
+package import TenonPeerWire
 import TenonWire
 
 /// The consensus messages that wait for a peer, encoded in the frames that will carry them.
@@ -93,7 +93,7 @@ package struct PeerOutbox: Sendable {
             frame.endFrame(from: 0)
             send(frame.take())
         }
-        for place in closed.indices { finish(&closed[place]) }
+        for index in closed.indices { finish(&closed[index]) }
         if !writer.isEmpty { finish(&writer) }
         precondition(unsent == 0, "\(bytes) B counted for messages of \(bytes - unsent) B")
         self = PeerOutbox()

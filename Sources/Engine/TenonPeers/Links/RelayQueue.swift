@@ -1,5 +1,5 @@
 import TenonCore
-import TenonNodeBase
+import TenonPeerWire
 import TenonRaft
 import TenonWire
 
@@ -24,7 +24,8 @@ struct RelayQueue {
     mutating func admit(_ batch: RelayedMessages, behind queued: Int) -> RelayedMessages? {
         if queued == 0 { heartbeats = [:] }
         var batch = batch
-        let (origin, receiver) = (batch.origin.identity.node, batch.origin.receiver)
+        let origin = batch.origin.identity.node
+        let receiver = batch.origin.receiver
         batch.messages.removeAll { message in
             guard case .heartbeat = message.body else { return false }
             let group = Group(origin: origin, receiver: receiver, tablet: message.tablet)

@@ -1,6 +1,6 @@
 import TenonCompression
 import TenonCore
-import TenonNodeBase
+import TenonPeerWire
 
 /// The flow control of one stream between this node and a peer (Rule Q5).
 ///
@@ -55,8 +55,12 @@ final class StreamFlow {
         self.isPaced = isPaced
         window.reset()
         backlog.removeAll()
-        (marked, isMarkDue, passBytes) = (window.sent, false, Self.passBytesMax)
-        (isBusy, busyUntil, busyBeats) = (false, .zero, 0)
+        marked = window.sent
+        isMarkDue = false
+        passBytes = Self.passBytesMax
+        isBusy = false
+        busyUntil = .zero
+        busyBeats = 0
     }
 
     // MARK: Sending
@@ -107,7 +111,8 @@ final class StreamFlow {
     /// Returns the next piece or mark. A tablet whose last message has left joins `resuming`.
     func takeNext(now: Instant, resuming: inout TabletQueue) -> FlowMessage? {
         if needsMark {
-            (marked, isMarkDue) = (window.sent, false)
+            marked = window.sent
+            isMarkDue = false
             return .mark(position: UInt64(marked), sentAt: now)
         }
         guard window.freeBytes > 0,
@@ -162,7 +167,8 @@ struct PieceJoiner {
         var whole = piece.bytes
         if whole.count < piece.totalBytes {
             if piece.offset == 0, piece.message != message {
-                (message, joined) = (piece.message, ByteWriter(capacity: piece.totalBytes))
+                message = piece.message
+                joined = ByteWriter(capacity: piece.totalBytes)
             }
             guard piece.message == message, piece.offset == joined.count else { return nil }
             joined.raw(piece.bytes)

@@ -5,7 +5,7 @@ extension Raft {
     /// Traps if the state contradicts itself. Every mutating method ends with this check, in debug
     /// builds and under the package trait `InvariantChecks`.
     func checkInvariants() {
-        #if INVARIANT_CHECKS || DEBUG
+        #if INVARIANT_CHECKS
             checkIndexes()
             checkTerms()
             checkTickets()

@@ -38,7 +38,10 @@ package struct CopyReporter {
     package mutating func noteChange(of tablet: TabletID) {
         guard !isIncomplete else { return }
         changed.insert(tablet)
-        if changed.count > CopyReport.tabletsMax { (isIncomplete, changed) = (true, []) }
+        if changed.count > CopyReport.tabletsMax {
+            isIncomplete = true
+            changed = []
+        }
     }
 
     /// Whether ``report(to:space:of:targets:now:copied:reaches:)`` should be called.
@@ -57,7 +60,9 @@ package struct CopyReporter {
         reaches: (NodeID) -> Bool
     ) -> CopyReport? {
         if node != receiver || now >= nextRepeat {
-            (receiver, told, nextRepeat) = (node, (nil, [:]), now + Self.repeatInterval)
+            receiver = node
+            told = (nil, [:])
+            nextRepeat = now + Self.repeatInterval
             isIncomplete = true
         }
         var report = CopyReport()
@@ -75,7 +80,8 @@ package struct CopyReporter {
         isIncomplete = report.sizes.count == CopyReport.tabletsMax
         report.advancing = copied(lastLook)
         watch(targets, of: tablets, reaches, &report)
-        (lastLook, nextLook) = (now, now + Self.interval)
+        lastLook = now
+        nextLook = now + Self.interval
         let isSpaceNew = space.map { Self.differs($0, from: told.space) } ?? false
         guard
             isSpaceNew || !report.sizes.isEmpty || !report.advancing.isEmpty

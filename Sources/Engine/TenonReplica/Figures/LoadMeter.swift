@@ -50,7 +50,10 @@ struct LoadMeter {
     mutating func endWindow(now: Instant) -> Int? {
         let span = now.since(windowStart)
         guard span >= LoadMeter.windowMin else { return nil }
-        defer { (requests, windowStart) = (0, now) }
+        defer {
+            requests = 0
+            windowStart = now
+        }
         return requests * 1_000 / span.wholeMilliseconds
     }
 
@@ -61,7 +64,11 @@ struct LoadMeter {
     }
 
     /// Drops the samples, and takes no more.
-    mutating func endSampling() { (samples, stride, nextSample) = (KeySamples(), 0, .max) }
+    mutating func endSampling() {
+        samples = KeySamples()
+        stride = 0
+        nextSample = .max
+    }
 
     private static func keys(of body: RequestBody) -> [Bytes] {
         switch body {

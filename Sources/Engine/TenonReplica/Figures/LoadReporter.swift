@@ -1,6 +1,7 @@
 package import TenonCore
 import TenonKV
-import TenonNodeBase
+import TenonNodeSettings
+import TenonPeerWire
 package import TenonPlacement
 import TenonRaft
 package import TenonWire

@@ -1,5 +1,4 @@
 package import TenonCore
-import TenonNodeBase
 import TenonRaft
 package import TenonWire
 
@@ -34,7 +33,8 @@ struct TabletTally {
         guard span >= TabletTally.window else { return }
         let milliseconds = UInt64(span.wholeMilliseconds)
         requestsPerSecond = UInt32(clamping: (requests * 1_000 + milliseconds - 1) / milliseconds)
-        (requests, windowStart) = (0, now)
+        requests = 0
+        windowStart = now
     }
 }
 
@@ -61,7 +61,7 @@ package final class ReplicaCensus {
 
     /// The position of a replica in ``figures``, and its part in the counts.
     private struct Marks {
-        var place: Int
+        var index: Int
         var isCatchingUp = false
         var isRestingInGroup = false
         var memoryBytes = 0
@@ -85,7 +85,7 @@ package final class ReplicaCensus {
     }
 
     /// Returns the figures of a replica at its last count.
-    func figures(of tablet: TabletID) -> ReplicaFigures? { marks[tablet].map { figures[$0.place] } }
+    func figures(of tablet: TabletID) -> ReplicaFigures? { marks[tablet].map { figures[$0.index] } }
 
     /// Queues a tablet after its visit. Returns whether it has begun to hand over its leadership.
     package func noteVisit(of tablet: Tablet) -> Bool {
@@ -99,22 +99,23 @@ package final class ReplicaCensus {
         tablet.tally.isQueued = false
         tablet.tally.updateRate(now: now)
         if tablet.tally.hasRequests { enqueue(tablet) } else { tablet.reads.releaseSpare() }
-        if tablet.hasCaughtUp { tablet.tally.isBehindSinceStart = false }
+        if tablet.status.hasCaughtUp { tablet.tally.isBehindSinceStart = false }
         var new = tablet.figures
         // A content digest could reveal the values of a small tablet.
-        (new.status.contentDigest, new.status.contentDigestVersion) = (0, .zero)
+        new.status.contentDigest = 0
+        new.status.contentDigestVersion = .zero
         new.lags = tablet.lags(after: figures(of: tablet.id)?.lags ?? [], at: time)
         count(
-            new, isCatchingUp: tablet.isBehindSinceStart && tablet.knowsLeader,
-            isRestingInGroup: tablet.isInGroup && tablet.isResting)
+            new, isCatchingUp: tablet.status.isBehindSinceStart && tablet.status.knowsLeader,
+            isRestingInGroup: tablet.membership.incoming.count > 1 && tablet.isResting)
     }
 
     /// Replaces the figures of a replica.
     func count(_ new: ReplicaFigures, isCatchingUp: Bool, isRestingInGroup: Bool) {
-        let old = marks[new.status.tablet] ?? Marks(place: figures.count)
-        if old.place == figures.count { figures.append(new) } else { figures[old.place] = new }
+        let old = marks[new.status.tablet] ?? Marks(index: figures.count)
+        if old.index == figures.count { figures.append(new) } else { figures[old.index] = new }
         let current = Marks(
-            place: old.place, isCatchingUp: isCatchingUp, isRestingInGroup: isRestingInGroup,
+            index: old.index, isCatchingUp: isCatchingUp, isRestingInGroup: isRestingInGroup,
             memoryBytes: new.replicaMemoryBytes)
         marks[new.status.tablet] = current
         add(old, times: -1)
@@ -125,9 +126,9 @@ package final class ReplicaCensus {
     package func remove(_ tablet: TabletID) {
         guard let old = marks.removeValue(forKey: tablet) else { return }
         add(old, times: -1)
-        figures.swapAt(old.place, figures.count - 1)
+        figures.swapAt(old.index, figures.count - 1)
         figures.removeLast()
-        if old.place < figures.count { marks[figures[old.place].status.tablet]?.place = old.place }
+        if old.index < figures.count { marks[figures[old.index].status.tablet]?.index = old.index }
         precondition(
             figures.count == marks.count, "\(figures.count) figures of \(marks.count) replicas")
     }

@@ -1,16 +1,16 @@
 import TenonCore
-import TenonRequestGate
+import TenonWaiting
 import TenonWire
 
 // The details of slow operations. The node collects them only for requests that get a record.
 
 extension RequestWaiter {
-    /// Notes the phases and the first key of a write, which is the command at `place` of `entry`.
-    mutating func explain(command place: Int, of entry: Entry, _ times: ProposalTimes) {
+    /// Notes the phases and the first key of a write, which is the command at `index` of `entry`.
+    mutating func explain(command index: Int, of entry: Entry, _ times: ProposalTimes) {
         let now = meter.now
         let committedAt = times.committedAt ?? now
         withTrail {
-            $0.key = entry.firstKey(ofCommand: place)
+            $0.key = entry.firstKey(ofCommand: index)
             $0.phases.replicating = committedAt.since(times.proposedAt)
             $0.phases.syncing = min(times.durableAt ?? now, committedAt).since(times.proposedAt)
             $0.phases.applying = now.since(committedAt)
@@ -42,7 +42,8 @@ extension Entry {
     /// The encoded commands of an applied entry.
     var commands: [Bytes] {
         do {
-            var (all, readers) = ([Bytes](), try CommandBatch(payload: payload).commandReaders())
+            var all = [Bytes]()
+            var readers = try CommandBatch(payload: payload).commandReaders()
             while let command = try readers.next() { all.append(command) }
             return all
         } catch {
@@ -51,10 +52,10 @@ extension Entry {
     }
 
     /// Returns the first key of a command in an applied entry; nil if the command has no key.
-    fileprivate func firstKey(ofCommand place: Int) -> Bytes? {
+    fileprivate func firstKey(ofCommand index: Int) -> Bytes? {
         do {
             var commands = try CommandBatch(payload: payload).commandReaders()
-            for _ in 0..<place { _ = try commands.next() }
+            for _ in 0..<index { _ = try commands.next() }
             guard let bytes = try commands.next() else { return nil }
             var reader = ByteReader(bytes)
             return try Command(from: &reader).operation.auditKeys.first

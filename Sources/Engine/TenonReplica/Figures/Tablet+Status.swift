@@ -1,15 +1,15 @@
 package import TenonCore
 import TenonKV
-import TenonNodeBase
+import TenonPeerWire
 import TenonRaft
 import TenonStore
 package import TenonWire
 
 extension Tablet {
     /// The state and the counts of this replica, without the lags of its followers.
-    package var figures: ReplicaFigures {
+    var figures: ReplicaFigures {
         let stored = store.status
-        var figures = ReplicaFigures(status)
+        var figures = ReplicaFigures(listing)
         figures.status.bytesOnDisk = UInt64(stored.diskBytes)
         figures.isResting = raft.isResting
         figures.isQuarantined = problem != nil
@@ -59,23 +59,6 @@ extension Tablet {
         return space
     }
 
-    /// Whether this replica has applied all entries that a leader had committed at some time after
-    /// the replica's start.
-    package var hasCaughtUp: Bool {
-        servesAsLeader || raft.isResting || raft.closedSince(applied: raft.applied) != nil
-    }
-
-    /// Whether this replica serves, but may lack entries from before the node's start.
-    package var isBehindSinceStart: Bool { tally.isBehindSinceStart && problem == nil }
-
-    /// Makes the node's readiness wait until this replica has caught up.
-    package func noteBehindSinceStart() { tally.isBehindSinceStart = true }
-
-    /// Whether the group has other voters.
-    package var isInGroup: Bool { raft.membership.incoming.count > 1 }
-    /// The last time at which this replica knew a quorum of its group to be there.
-    package var quorumHeardAt: Instant? { raft.quorumHeardAt }
-
     /// Returns the followers that lack committed entries; empty unless this replica leads.
     ///
     /// - Parameter earlier: the last result. It tells the age of entries that the log has dropped.
@@ -95,7 +78,7 @@ extension Tablet {
         }
     }
 
-    private var status: NodeStatus.Tablet {
+    private var listing: NodeStatus.Tablet {
         var status = NodeStatus.Tablet(tablet: id, role: roleName)
         status.term = raft.term.rawValue
         status.leader = leaderNode
@@ -125,4 +108,28 @@ extension Tablet {
         case .leader: servesAsLeader ? "leader" : "new leader"
         }
     }
+}
+
+/// The facts from which the node judges its readiness (Rule C12).
+extension TabletStatus {
+    /// Whether this replica has applied all entries that a leader had committed at some time after
+    /// the replica's start.
+    package var hasCaughtUp: Bool {
+        tablet.servesAsLeader || tablet.raft.isResting
+            || tablet.raft.closedSince(applied: tablet.raft.applied) != nil
+    }
+
+    /// Whether this replica serves, but may lack entries from before the node's start.
+    package var isBehindSinceStart: Bool {
+        tablet.tally.isBehindSinceStart && tablet.problem == nil
+    }
+
+    /// The last time at which this replica knew a quorum of its group to be there. Nil if it never
+    /// did, or if the group has no other voter.
+    package var quorumHeardAt: Instant? {
+        tablet.raft.membership.incoming.count > 1 ? tablet.raft.quorumHeardAt : nil
+    }
+
+    /// The state and the counts of this replica, without the lags of its followers.
+    package var figures: ReplicaFigures { tablet.figures }
 }

@@ -1,6 +1,6 @@
 package import TenonCore
 import TenonKV
-import TenonNodeBase
+import TenonPeerWire
 package import TenonRaft
 package import TenonStore
 
@@ -60,53 +60,69 @@ package struct TabletProbe: Hashable, Sendable {
 
 /// Access to the state of a replica for the checks of the simulator.
 extension Tablet {
+    /// The access of the simulator's checks to this replica.
+    package var inspection: TabletInspection { TabletInspection(tablet: self) }
+}
+
+/// Reads the inner state of a replica for the simulator's checks. No part of a node uses it.
+package struct TabletInspection {
+    fileprivate let tablet: Tablet
+
     /// Returns the state of the replica. `installing` is the last entry of the snapshot that the
     /// store is installing.
     package func probe(installing: LogIndex?) -> TabletProbe {
         TabletProbe(
-            tablet: id, replica: replica, role: raft.role,
-            term: raft.term, commit: raft.commit,
-            applied: machine.appliedIndex, trimmed: raft.basePosition.index,
-            last: raft.lastPosition.index, durable: raft.durableIndex,
-            flushed: store.flushed?.index ?? .zero,
+            tablet: tablet.id, replica: tablet.replica, role: tablet.raft.role,
+            term: tablet.raft.term, commit: tablet.raft.commit,
+            applied: tablet.machine.appliedIndex, trimmed: tablet.raft.basePosition.index,
+            last: tablet.raft.lastPosition.index, durable: tablet.raft.durableIndex,
+            flushed: tablet.store.flushed?.index ?? .zero,
             installing: installing,
-            logDigest: machine.logDigest.value,
-            lastVersion: machine.lastVersion,
-            closedSince: raft.closedSince(applied: machine.appliedIndex),
-            isQuarantined: problem != nil, isRebuilding: health.isRebuilding,
-            isWitness: isWitness, isLogShort: logShare.isShort,
-            memtableBytes: store.memtableBytes, frozenBytes: store.frozenBytes,
-            isStoreFailing: storeWork.isFailing,
-            membership: raft.membershipInLog, birth: record.birth,
-            parent: record.parent)
+            logDigest: tablet.machine.logDigest.value,
+            lastVersion: tablet.machine.lastVersion,
+            closedSince: tablet.raft.closedSince(applied: tablet.machine.appliedIndex),
+            isQuarantined: tablet.problem != nil, isRebuilding: tablet.health.isRebuilding,
+            isWitness: tablet.isWitness, isLogShort: tablet.logShare.isShort,
+            memtableBytes: tablet.store.memtableBytes, frozenBytes: tablet.store.frozenBytes,
+            isStoreFailing: tablet.storeWork.isFailing,
+            membership: tablet.raft.membershipInLog, birth: tablet.record.birth,
+            parent: tablet.record.parent)
     }
 
     /// The store, which the caller may only read.
-    package var probeStore: Store { store }
+    package var probeStore: Store { tablet.store }
     /// The newest configuration that the replica knows to be committed.
-    package var probeCommittedMembership: Membership { raft.membership(at: raft.commit) }
+    package var probeCommittedMembership: Membership {
+        tablet.raft.membership(at: tablet.raft.commit)
+    }
     /// A description of a leader's followers, for messages.
-    package var probeFollowers: String { raft.followerSummary }
+    package var probeFollowers: String { tablet.raft.followerSummary }
 
     /// Whether this replica may serve reads by its lease (Rule C3).
-    package func probeLease(at now: Instant) -> Bool { raft.holdsLease(at: now) }
+    package func probeLease(at now: Instant) -> Bool { tablet.raft.holdsLease(at: now) }
 
     /// Returns the term of an entry; nil if the log does not have the entry.
-    package func probeTerm(at index: LogIndex) -> Term? { raft.term(at: index) }
+    package func probeTerm(at index: LogIndex) -> Term? { tablet.raft.term(at: index) }
 
     /// Calls `body` with each remembered log digest after `index`, newest first.
     package func probeDigests(after index: LogIndex, _ body: (LogIndex, UInt64) -> Void) {
-        digests.forEach(after: index, body)
+        tablet.digests.forEach(after: index, body)
     }
 
     /// The work that the replica must still finish by itself, as a text: open transactions,
     /// remembered commits and expiries. Nil if there is none.
     package var probeUnfinishedWork: String? {
-        if let plan = machine.merge.plan { return "tablet \(id) has not finished \(plan)" }
-        // No run lasts an hour, so a longer lifetime is no unfinished work.
-        if let due = machine.nextExpiry, due.earlier(by: .seconds(3_600)) <= machine.lastVersion {
-            return "tablet \(id) has a value that expires at \(due)"
+        if let plan = tablet.machine.merge.plan {
+            return "tablet \(tablet.id) has not finished \(plan)"
         }
-        return machine.standingEvents.first.map { "tablet \(id) has not finished \($0)" }
+        // No run lasts an hour, so a longer lifetime is no unfinished work.
+        if let due = tablet.machine.nextExpiry,
+            due.earlier(by: .seconds(3_600)) <= tablet.machine.lastVersion
+        {
+            return "tablet \(tablet.id) has a value that expires at \(due)"
+        }
+        return tablet.machine.standingEvents.first.map {
+            "tablet \(tablet.id) has not finished \($0)"
+        }
     }
 }

@@ -1,7 +1,10 @@
 package import TenonCore
+package import TenonDataDirectory
 import TenonKV
 package import TenonLog
-package import TenonNodeBase
+package import TenonNodeLoop
+package import TenonNodeSettings
+package import TenonPeerWire
 package import TenonRaft
 package import TenonStore
 
@@ -20,13 +23,17 @@ package struct ReplicaOpening: @unchecked Sendable {
     /// keys are ``NodeLoop/folderKeys``.
     package var folderKeys: FolderKeys?
 
-    /// Creates the opening for the replicas of a data folder.
+    /// Creates the opening for the replicas of a data directory.
     package init(
         configuration: NodeConfiguration, fileSystem: any FileSystem, tabletsDirectory: String,
         cache: BlockCache, epoch: Epoch, folderKeys: FolderKeys?
     ) {
-        (self.configuration, self.fileSystem, self.cache) = (configuration, fileSystem, cache)
-        (self.tabletsDirectory, self.epoch, self.folderKeys) = (tabletsDirectory, epoch, folderKeys)
+        self.configuration = configuration
+        self.fileSystem = fileSystem
+        self.cache = cache
+        self.tabletsDirectory = tabletsDirectory
+        self.epoch = epoch
+        self.folderKeys = folderKeys
     }
 
     /// The suffix that the folder of a damaged store has until the store is rebuilt.

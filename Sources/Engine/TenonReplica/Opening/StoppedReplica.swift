@@ -1,12 +1,15 @@
 package import TenonCore
+package import TenonDataDirectory
 package import TenonKV
 package import TenonLog
-package import TenonNodeBase
+import TenonNodeLoop
+import TenonNodeSettings
+package import TenonPeerWire
 package import TenonRaft
 import TenonStore
 
-/// A replica of a stopped node, opened as at a start. Tools that repair a data folder read its log
-/// and its state machine.
+/// A replica of a stopped node, opened as at a start. Tools that repair a data directory read its
+/// log and its state machine.
 package struct StoppedReplica {
     /// Bytes of blocks that the store may keep in memory.
     private static let cacheBytes = 4 << 20
@@ -36,7 +39,7 @@ package struct StoppedReplica {
     ///   - metadata: all metadata of the recovered log.
     package init(
         _ record: ReplicaRecord, _ log: RecoveredTablet?, metadata: [(key: UInt64, value: Bytes)],
-        in folder: NodeFolder, fileSystem: any FileSystem
+        in folder: DataDirectory, fileSystem: any FileSystem
     ) throws {
         var configuration = NodeConfiguration(name: folder.identity.name, members: [])
         configuration.isStartedWithJoin = true
@@ -82,7 +85,8 @@ package struct StoppedReplica {
         }
     }
 
-    /// Returns the file and its problem if the initializer has failed for lack of a key or a cipher.
+    /// Returns the file and its problem if the initializer has failed for lack of a key or a
+    /// cipher.
     package static func keyProblem(in error: any Error) -> (file: String, problem: KeyError)? {
         guard case StoreError.key(let file, let problem) = error else { return nil }
         return (file, problem)

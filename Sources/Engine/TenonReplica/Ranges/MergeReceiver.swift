@@ -36,8 +36,8 @@ package final class MergeReceiver {
     /// The stage of the next page; nil if no page is wanted.
     package var stage: MergePosition.Stage? { position?.stage }
 
-    package func take(_ page: MergePage, at place: MergePosition, hold: Timestamp) {
-        if place == position { arrived = (page, hold) }
+    package func take(_ page: MergePage, at index: MergePosition, hold: Timestamp) {
+        if index == position { arrived = (page, hold) }
     }
 
     /// Cancels the merge, unless its last page is in the log.
@@ -66,7 +66,8 @@ package final class MergeReceiver {
             guard tablet.hasRoomForPage, propose(.page(page), to: tablet, now: now) else {
                 return nil
             }
-            (position, arrived) = (page.next, nil)
+            position = page.next
+            arrived = nil
             copiedBytes += page.byteCount
             tablet.store.noteWrite(bytes: page.byteCount)
             if position == nil, hold != .newest { tablet.holdHistory(at: hold, into: &output) }
@@ -79,7 +80,9 @@ package final class MergeReceiver {
 
     private func propose(_ action: MergeStep.Action, to tablet: Tablet, now: Instant) -> Bool {
         guard let index = tablet.propose(MergeStep(action, of: plan)) else { return false }
-        (proposed, lastStep, nextQuestion) = (index, now, now)
+        proposed = index
+        lastStep = now
+        nextQuestion = now
         return true
     }
 }

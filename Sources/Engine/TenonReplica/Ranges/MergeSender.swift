@@ -1,6 +1,7 @@
 package import TenonCore
 package import TenonKV
-package import TenonNodeBase
+import TenonNodeLoop
+package import TenonPeerWire
 package import TenonStore
 
 /// The work of a source's leader: it answers the receiver's requests for pages, and proposes the
@@ -93,7 +94,8 @@ package final class MergeSender {
         do throws(KVError) {
             switch try reader.step(at: position, of: tablet.machine, blocks: pinned) {
             case .needs(let read):
-                (blocks, isLoading) = (pinned, true)
+                blocks = pinned
+                isLoading = true
                 output.jobs.append((.mergeBlocks, .read, BackgroundJob.loading(read)))
             case .more: output.wantsTurn = true
             case .page(let page):

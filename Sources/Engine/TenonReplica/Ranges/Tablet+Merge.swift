@@ -2,21 +2,21 @@ package import TenonCore
 import TenonKV
 import TenonRaft
 import TenonStore
-package import TenonWire
+import TenonWire
 
 /// The part of every replica in a merge of tablets, and the facts that the leaders need.
 extension Tablet {
     /// The refusal of a frozen source. Clients of all releases then ask for the directory again.
-    package static let beingMerged = Refusal(
+    static let beingMerged = Refusal(
         .staleDescriptor, "the tablet is being merged into its neighbour: ask for the directory")
 
     /// Proposes a step. Returns the index of its entry; nil if no entry can be proposed now.
     func propose(_ step: MergeStep) -> LogIndex? {
-        var (version, logic) = (Timestamp.zero, LogicVersion.aging)
-        if case .page(let page) = step.action { (version, logic) = (page.version, page.logic) }
+        var version = Timestamp.zero
+        if case .page(let page) = step.action { version = page.version }
         // Voters accept only versions that are near their clocks (Rule S2).
         guard version <= max(clock.last, times.newestAcceptable.earlier(by: .milliseconds(1))),
-            proposalLogic >= logic, split.proposed == nil
+            split.proposed == nil
         else { return nil }
         return proposeUpkeep(encoded: [step.command], above: version)
     }
@@ -27,49 +27,14 @@ extension Tablet {
             && store.mayWrite() && raft.logSpace == .here && !logShare.isMemoryFull
     }
 
-    /// The merge that this replica has begun, and not ended.
-    package var mergePlan: TabletMerge? { machine.merge.plan }
-    /// Whether this is the source of a merge, and takes no requests.
-    package var isFrozen: Bool { machine.merge.isFrozen }
-    /// Whether the next entry to apply is a step of a merge.
-    package var awaitsMergeStep: Bool { applying.first?.mergeStep != nil }
-
-    /// Whether the tablet has the range and the state that a merge expects.
-    package func canBegin(_ plan: TabletMerge) -> Bool { machine.canBegin(plan) }
-
-    /// Whether a merge has ended here, or a later one has begun.
-    package func isPast(_ plan: TabletMerge) -> Bool { machine.merge.isPast(plan) }
-
-    /// Returns the reason for which this receiver has cancelled a merge; nil if it has not.
-    package func cancellation(of plan: TabletMerge) -> MergeObstacle? {
-        machine.hasCancelled(plan) ? machine.merge.obstacle : nil
-    }
-
-    /// The size up to which an idle source removes all garbage to become small enough, in bytes.
-    /// Larger amounts leave by themselves (Rule S13).
-    private static let purgedBytesMax = 16 << 20
-
-    /// Whether a full purge is cheap, and could make this source small enough.
-    package var mayShrinkByPurge: Bool {
-        store.hasUnpurgedHistory && machine.bytesToCopy <= Tablet.purgedBytesMax
-            && !history.isBehind(machine.historyFloor, last: machine.lastVersion)
-    }
-
     /// Whether the source of a merge has no more data than the plan allows.
-    package func isSmallEnough(for plan: TabletMerge) -> Bool {
+    func isSmallEnough(for plan: TabletMerge) -> Bool {
         machine.bytesToCopy <= plan.bytesMax
-    }
-
-    /// Whether this leader knows that all members have its last merge on disk (Rule M6).
-    package var isMergeEverywhere: Bool {
-        let index = machine.merge.lastIndex
-        return raft.durableIndex >= index && raft.followers.allSatisfy { $0.match >= index }
-            || isPlanted(.sourceRemovedEarly)
     }
 
     /// Drops all data behind the tablet's end. Returns whether none is left (Rule M1).
     @discardableResult
-    package func shedForeignKeys() -> Bool {
+    func shedForeignKeys() -> Bool {
         guard let border = machine.bounds.upper, !isPlanted(.mergeKeepsForeignKeys) else {
             return true
         }
@@ -98,17 +63,83 @@ extension Tablet {
         // The copy of a cancelled merge is garbage only after a flush has recorded the key range.
         guard generation == plan.newGeneration else { return storeWork.wantFlush() }
         reached(.tabletMerged)
-        // Older programs can report the new keys under the version of the last digest.
+        // The previous release can report the new keys under the version of the last digest.
         digests.content.restart()
         history.noteWrite(machine.lastVersion)
         restartWatches()
         forgetPartners()
         refuseMisrouted(into: &output)
         output.isReportDue = true
-        // Older programs refuse a list of events with an unknown kind.
+        // The previous release refuses a list of events with an unknown kind.
         output.notices.append(
             Notice(
                 .info, .replicaRemoved, tablet: plan.source.tablet,
                 "tablet \(plan.source.tablet) is merged into tablet \(id)"))
+    }
+}
+
+/// The facts that the leaders of a merge need.
+extension TabletStatus {
+    /// Whether the next entry to apply is a step of a merge.
+    package var awaitsMergeStep: Bool { tablet.applying.first?.mergeStep != nil }
+
+    /// Whether this leader knows that all members have its last merge on disk (Rule M6).
+    package var isMergeEverywhere: Bool {
+        let index = tablet.machine.merge.lastIndex
+        return tablet.raft.durableIndex >= index
+            && tablet.raft.followers.allSatisfy { $0.match >= index }
+            || isPlanted(.sourceRemovedEarly)
+    }
+
+    /// The merge that this replica has begun and not ended, and whether the replica is its frozen
+    /// source.
+    package var openMerge: (plan: TabletMerge, isFrozen: Bool)? {
+        tablet.machine.merge.plan.map { ($0, tablet.machine.merge.isFrozen) }
+    }
+
+    /// The state of one merge at a replica.
+    package enum MergeStanding: Equatable {
+        /// The tablet has the key range and the state that the merge expects.
+        case canBegin
+        /// The merge is under way, or the tablet does not fit the plan.
+        case undecided
+        /// The merge has ended here, or a later one has begun. A receiver that has cancelled the
+        /// merge knows the reason.
+        case past(cancelledBy: MergeObstacle?)
+
+        /// Whether the merge has ended here, or a later one has begun.
+        package var isPast: Bool { if case .past = self { true } else { false } }
+    }
+
+    /// Returns the state of a merge at this replica.
+    package func standing(of plan: TabletMerge) -> MergeStanding {
+        if tablet.machine.merge.isPast(plan) {
+            return .past(
+                cancelledBy: tablet.machine.hasCancelled(plan) ? tablet.machine.merge.obstacle : nil
+            )
+        }
+        return tablet.machine.canBegin(plan) ? .canBegin : .undecided
+    }
+
+    /// The size of a merge's source, compared with the bound of the plan.
+    package enum SourceSize {
+        case small
+        /// A full purge is cheap, and could make the source small enough.
+        case purgeable
+        case large
+    }
+
+    /// The size up to which an idle source removes all garbage to become small enough, in bytes.
+    /// Larger amounts leave by themselves (Rule S13).
+    private static let purgedBytesMax = 16 << 20
+
+    /// Returns the size of this source of a merge.
+    package func size(for plan: TabletMerge) -> SourceSize {
+        guard !tablet.isSmallEnough(for: plan) else { return .small }
+        let mayShrink =
+            tablet.store.hasUnpurgedHistory && tablet.machine.bytesToCopy <= Self.purgedBytesMax
+            && !tablet.history.isBehind(
+                tablet.machine.historyFloor, last: tablet.machine.lastVersion)
+        return mayShrink ? .purgeable : .large
     }
 }

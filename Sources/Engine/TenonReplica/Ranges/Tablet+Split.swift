@@ -1,50 +1,12 @@
-package import TenonCore
+import TenonCore
 import TenonKV
-package import TenonNodeBase
+import TenonPeerWire
 import TenonRaft
 import TenonStore
 import TenonWire
 
 /// The progress of a split at one replica.
 struct SplitState {
-    /// The replica of the new tablet, which this replica makes before it applies the split's entry.
-    enum NewReplica {
-        /// The next entry to apply is not a split, or is not yet durable in this node's log.
-        case none
-        /// The next entry to apply is a split. The node decides whether there is a replica to make.
-        case due(CommittedSplit)
-        /// The store must flush everything before the entry. Then a job links the store's tables
-        /// into the folder of the new replica.
-        case wanted(CommittedSplit, folder: String)
-        /// A job links the store's tables into the folder of the new replica.
-        case making(CommittedSplit, folder: String)
-        /// The new replica's store is durable. The record of the new replica is on its way to the
-        /// log.
-        case made(CommittedSplit, folder: String)
-        /// The tablet may apply the split: the new replica's record is durable, or this node must
-        /// not create the replica.
-        case resolved
-
-        /// The split for which this node makes a replica; nil if there is none to make.
-        var committed: CommittedSplit? {
-            switch self {
-            case .due(let committed), .wanted(let committed, _), .making(let committed, _),
-                .made(let committed, _):
-                committed
-            case .none, .resolved: nil
-            }
-        }
-
-        /// Whether the replica of `newTablet` is being made: its store is not complete, or its
-        /// record is not yet durable.
-        func usesFolder(of newTablet: TabletID) -> Bool {
-            switch self {
-            case .making(let committed, _), .made(let committed, _):
-                committed.split.newTablet == newTablet
-            case .none, .due, .wanted, .resolved: false
-            }
-        }
-    }
 
     /// The index of the split's entry that this leader has proposed; nil after the entry is
     /// applied, or the leadership ends. Meanwhile, the leader proposes no client writes.
@@ -87,7 +49,7 @@ extension Tablet {
     /// flushes and then proposes the entry, unless something prevents the split.
     ///
     /// - Returns: whether the order is outdated, so that the directory needs a new report.
-    package func beginSplit(_ order: TabletSplit, into output: inout TabletOutput) -> Bool {
+    func beginSplit(_ order: TabletSplit, into output: inout TabletOutput) -> Bool {
         // After a failed job, only a new flush shows whether the disk has space again.
         let flushes = storeWork.isFailing ? 0 : split.waiting?.flushes ?? 0
         split.waiting = nil
@@ -163,8 +125,9 @@ extension Tablet {
         guard entry.kind == .split else { return nil }
         do throws(DecodingError) {
             let order = try TabletSplit(payload: entry.payload)
-            // Software that does not know the logic version must not make a new replica (Rule S6).
-            guard order.logicVersion <= .newest else { return nil }
+            // Software that does not know the cluster version must not make a new replica (Rule
+            // S6).
+            guard order.clusterVersion <= .newest else { return nil }
             guard machine.canSplit(order) else {
                 reached(.splitWithoutEffect)
                 return nil
@@ -262,22 +225,8 @@ extension Tablet {
         output.isNewTabletDue = true
     }
 
-    /// Returns the record of the new tablet's replica on `node`, from the split's entry; nil if no
-    /// replica is planned there.
-    package func newReplicaRecord(_ committed: CommittedSplit, on node: NodeID) -> ReplicaRecord? {
-        guard let member = committed.split.member(on: node),
-            let membership = committed.split.membership
-        else { return nil }
-        return ReplicaRecord(
-            tablet: committed.split.newTablet, replica: member.replica, keyspace: record.keyspace,
-            generation: committed.split.newGeneration, lower: committed.split.at,
-            upper: committed.upper,
-            birth: LogPosition(index: committed.index, term: committed.term), parent: id,
-            membership: membership, isWitness: member.isWitness)
-    }
-
     /// Resets the progress of splits after a snapshot has replaced the store.
-    package func splitsReplaced() {
+    func splitsReplaced() {
         split = SplitState()
         split.trimBound = machine.lastSplit?.index.previous
     }

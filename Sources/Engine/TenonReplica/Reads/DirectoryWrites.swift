@@ -46,7 +46,12 @@ extension Tablet {
         let writes = exchange(&applying.directoryWrites, with: DirectoryWrites())
         return writes?.records(at: machine.lastVersion)
     }
+}
 
+/// The fact by which orders take turns.
+extension TabletStatus {
     /// Whether this leader has accepted a write of a client that it has not applied yet.
-    package var hasWritesUnderWay: Bool { pending.acceptedBytes > 0 || !proposals.isEmpty }
+    package var hasWritesUnderWay: Bool {
+        tablet.pending.acceptedBytes > 0 || !tablet.proposals.isEmpty
+    }
 }

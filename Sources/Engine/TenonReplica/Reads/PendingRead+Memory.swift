@@ -1,5 +1,5 @@
 import TenonCore
-import TenonRequestGate
+import TenonWaiting
 
 /// The memory of a read, which counts as memory for the answers of its client (Rule Q7).
 ///
@@ -14,19 +14,19 @@ extension PendingRead {
 
     /// Whether the read may look up its answer, whose size is not known yet.
     var mayLookUp: Bool {
-        hasCountedBlocks ? waiter.connection.isOpen : waiter.connection.takesAnswer(to: waiter)
+        hasCountedBlocks ? waiter.client.isOpen : waiter.client.takesAnswer(to: waiter)
     }
 
     /// Returns whether the read may have `bytes` in all. If not, the caller must hold the read.
     mutating func claimMemory(_ bytes: Int) -> Bool {
-        let isCounted = waiter.connection.isOpen && max(bytes, 1) <= waiter.loadingBytes
-        if isCounted || waiter.connection.takesAnswer(to: waiter) { return true }
+        let isCounted = waiter.client.isOpen && max(bytes, 1) <= waiter.loadingBytes
+        if isCounted || waiter.client.takesAnswer(to: waiter) { return true }
         if bytes > reservedBytes { reservedBytes = max(bytes, 2 * reservedBytes) }
         return false
     }
 
     /// Counts `bytes` for the read, or its reservation if that is larger.
     mutating func countMemory(_ bytes: Int) {
-        waiter.connection.countLoading(upTo: max(bytes, reservedBytes), for: &waiter)
+        waiter.client.countLoading(upTo: max(bytes, reservedBytes), for: &waiter)
     }
 }

@@ -1,8 +1,7 @@
 package import TenonCore
-import TenonNodeBase
 import TenonRaft
-import TenonRequestGate
 import TenonStore
+import TenonWaiting
 package import TenonWire
 
 /// A client's read that waits: for a confirmation, for an entry to be applied, or for blocks.
@@ -169,16 +168,17 @@ struct PendingReads {
     ///
     /// - Returns: the time at which the reads got their token; nil if they no longer wait.
     mutating func confirm(_ token: ReadToken, index: LogIndex) -> Instant? {
-        guard let place = awaitingConfirmation.firstIndex(where: { $0.token == token }) else {
+        guard let position = awaitingConfirmation.firstIndex(where: { $0.token == token }) else {
             return nil
         }
-        var (_, since, reads) = awaitingConfirmation.remove(at: place)
+        var (_, since, reads) = awaitingConfirmation.remove(at: position)
         guard let first = reads.first?.waiter else { return since }
         first.meter.confirmed(since: since, first: first)
         let span = first.meter.now.since(since)
         var latest = index
         reads.updateEach {
-            ($0.isConfirmed, $0.confirmation) = (true, span)
+            $0.isConfirmed = true
+            $0.confirmation = span
             latest = max(latest, $0.notBefore)
         }
         if latest > index {
@@ -198,12 +198,12 @@ struct PendingReads {
     }
 
     private mutating func insert(_ read: PendingRead, at index: LogIndex) {
-        var place = end(of: index) - 1
-        if place < 0 || awaitingIndex[place].index < index {
-            place += 1
-            awaitingIndex.insert((index, exchange(&spare, with: Batch())), at: place)
+        var position = end(of: index) - 1
+        if position < 0 || awaitingIndex[position].index < index {
+            position += 1
+            awaitingIndex.insert((index, exchange(&spare, with: Batch())), at: position)
         }
-        awaitingIndex[place].reads.append(read)
+        awaitingIndex[position].reads.append(read)
     }
 
     /// Returns the place behind the batches that wait for `index` or for an earlier entry.
@@ -213,11 +213,11 @@ struct PendingReads {
 
     /// Removes and returns the reads of a token that Raft could not confirm.
     mutating func removeReads(for token: ReadToken) -> [PendingRead] {
-        guard let place = awaitingConfirmation.firstIndex(where: { $0.token == token }) else {
+        guard let index = awaitingConfirmation.firstIndex(where: { $0.token == token }) else {
             return []
         }
-        defer { awaitingConfirmation.remove(at: place) }
-        return awaitingConfirmation[place].reads.removeAll()
+        defer { awaitingConfirmation.remove(at: index) }
+        return awaitingConfirmation[index].reads.removeAll()
     }
 
     /// Removes and returns the next read whose index is applied; nil if there is none.
@@ -288,11 +288,11 @@ struct PendingReads {
     /// turn.
     mutating func removeExpired(now: Instant) -> [PendingRead] {
         var expired: [PendingRead] = []
-        for place in awaitingConfirmation.indices {
-            expired += awaitingConfirmation[place].reads.remove { $0.deadline < now }
+        for index in awaitingConfirmation.indices {
+            expired += awaitingConfirmation[index].reads.remove { $0.deadline < now }
         }
-        for place in awaitingIndex.indices {
-            expired += awaitingIndex[place].reads.remove { $0.deadline < now }
+        for index in awaitingIndex.indices {
+            expired += awaitingIndex[index].reads.remove { $0.deadline < now }
         }
         awaitingIndex.removeAll { $0.reads.isEmpty }
         for number in awaitingBlocks.filter({ $0.value.deadline < now }).keys.sorted() {
@@ -307,8 +307,8 @@ struct PendingReads {
         -> [PendingRead]
     {
         var removed: [PendingRead] = []
-        for place in awaitingIndex.indices where awaitingIndex[place].index > applied {
-            removed += awaitingIndex[place].reads.remove(where: condition)
+        for index in awaitingIndex.indices where awaitingIndex[index].index > applied {
+            removed += awaitingIndex[index].reads.remove(where: condition)
         }
         awaitingIndex.removeAll { $0.reads.isEmpty }
         return removed

@@ -1,8 +1,7 @@
 import TenonCore
 import TenonKV
-import TenonNodeBase
 import TenonRaft
-import TenonRequestGate
+import TenonWaiting
 import TenonWire
 
 /// A tablet's part in the search for one instant of keys in several tablets (Rule S16).
@@ -41,7 +40,7 @@ extension Tablet {
         if let held = request.at, request.heldPage != nil {
             holdHistory(
                 at: held, until: request.heldPage, insteadOf: request.releasedPage,
-                for: read.waiter.connection.id, into: &output)
+                for: read.waiter.client.id, into: &output)
         }
         answer(read.waiter, .document(result.encoded()), into: &output)
     }

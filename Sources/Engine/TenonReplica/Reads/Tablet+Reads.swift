@@ -1,9 +1,10 @@
 import TenonCore
 import TenonKV
-import TenonNodeBase
+import TenonNodeLoop
+import TenonPeerWire
 import TenonRaft
-import TenonRequestGate
 import TenonStore
+import TenonWaiting
 import TenonWire
 
 extension Tablet {
@@ -82,7 +83,7 @@ extension Tablet {
         var steps: Int { store.scanSteps + reads.watches.visits }
         while reads.hasServable(applied: machine.appliedIndex), !applying.isPaused {
             guard output.lookUps < Tablet.lookUpsPerTurn else { return output.wantsTurn = true }
-            guard output.deferred?.takesReads != false,
+            guard output.worker?.takesReads != false,
                 var read = reads.takeServable(applied: machine.appliedIndex)
             else { return }
             let before = read.isWalk ? steps : nil
@@ -115,10 +116,10 @@ extension Tablet {
             return answer(read.waiter, .refusal(Tablet.beingMerged), into: &output)
         }
         let hasMemory = read.mayLookUp
-        if let deferred = output.deferred, !hasMemory || read.needsLoop {
-            return deferred.leave(read)
+        if let worker = output.worker, !hasMemory || read.needsLoop {
+            return worker.leave(read)
         }
-        guard hasMemory else { return hold(read) }
+        guard hasMemory else { return hold(read, into: &output) }
         if case .cut(let request) = read.question {
             return serve(request, of: &read, into: &output)
         }
@@ -129,20 +130,26 @@ extension Tablet {
         guard let age = checkAge(of: read, into: &output),
             let found = lookUp(&read, age: age, into: &output)
         else { return }
-        if let deferred = output.deferred { return deferred.add(found, for: read) }
-        finish(&read, with: found, framed: nil, into: &output)
+        if let worker = output.worker {
+            return worker.add(found, for: read, encodingInto: &output.replies)
+        }
+        finish(&read, with: found, frame: nil, into: &output)
     }
 
-    /// Leaves a read to its connection, until the client has read other answers. Releases the
-    /// blocks that were loaded for the read.
-    func hold(_ read: consuming PendingRead) {
-        let connection = read.waiter.connection
-        guard connection.prepareHold(of: &read.waiter) else { return }
-        (read.blocks, read.slices) = (nil, nil)
+    /// Leaves a read to the gate, until the client has read other answers. Releases the blocks that
+    /// were loaded for the read.
+    func hold(_ read: consuming PendingRead, into output: inout TabletOutput) {
+        // A client that reads nothing must not take the turns of its principal's other clients.
+        output.replies.leaveWindow(&read.waiter)
+        let client = read.waiter.client
+        client.uncountLoading(for: &read.waiter)
+        read.blocks = nil
+        read.slices = nil
         read.notBefore = max(read.notBefore, machine.appliedIndex)
         let wasHeld = exchange(&read.wasHeld, with: true)
-        let (kept, routedBy) = (read, generation)
-        let held = HeldRead(kept.waiter) { now in
+        let kept = read
+        let routedBy = generation
+        let held = HeldRead(kept.waiter, isAgain: wasHeld) { now in
             guard self.agenda.isInTable, self.generation == routedBy, self.problem == nil else {
                 return Tablet.changedWhileHeld
             }
@@ -150,7 +157,7 @@ extension Tablet {
             self.reads.enqueue(kept)
             return nil
         }
-        connection.hold(held, isAgain: wasHeld)
+        output.replies.hold(held)
     }
 
     private static let expiredWhileHeld = Refusal(
@@ -163,7 +170,8 @@ extension Tablet {
     private func lookUp(_ read: inout PendingRead, age: ReadAge, into output: inout TabletOutput)
         -> StoreRead<Answer>?
     {
-        let (blocks, chosen) = (read.blocks ?? noBlocks, read.lockWait?.version)
+        let blocks = read.blocks ?? noBlocks
+        let chosen = read.lockWait?.version
         switch read.question {
         case .get(let key, let at):
             return Tablet.makeAnswer(machine.get(key, at: at ?? chosen, blocks: blocks)) {
@@ -192,12 +200,12 @@ extension Tablet {
         _ request: BackupRequest, _ blocks: PinnedBlocks, into output: inout TabletOutput
     ) -> StoreRead<Answer> {
         do throws(KVError) {
-            let request = request.resumed(in: generation, logic: proposalLogic)
+            let request = request.resumed(in: generation)
             // Small stores have small pages, so that simulations meet walks of several pages.
             let found = try machine.backupPage(
                 request, blocks: blocks, expiryBytesMax: store.configuration.memtableBytesMax / 16)
             return Tablet.makeAnswer(found) { page in
-                var page = request.tying(page, to: generation, logic: proposalLogic)
+                var page = request.tying(page, to: generation)
                 page.present = max(machine.lastVersion, times.agreed.map(Timestamp.init) ?? .zero)
                 return .document(page.encoded())
             }
@@ -220,7 +228,8 @@ extension Tablet {
         if keys.count > SlicedRead.keysMax, !read.wasHeld, age == .newest || read.isConfirmed {
             let slices =
                 read.slices ?? SlicedRead(pinnedBytesMax: store.configuration.scanPinnedBytesMax)
-            (read.slices, read.blocks) = (slices, blocks)
+            read.slices = slices
+            read.blocks = blocks
             let found = slices.step(
                 keys, at: version, in: machine, blocks: blocks, makePoint: point)
             if let found { return found }
@@ -257,30 +266,30 @@ extension Tablet {
     ///
     /// - Parameter frame: the encoded answer, if a worker has prepared it.
     func finish(
-        _ read: inout PendingRead, with found: StoreRead<Answer>, framed frame: Bytes?,
+        _ read: inout PendingRead, with found: StoreRead<Answer>, frame: Range<Int>?,
         into output: inout TabletOutput
     ) {
         switch found {
         case .ready(let result):
             if read.hasCountedBlocks, !read.claimMemory(frame?.count ?? result.valueBytes) {
-                return hold(read)
+                return hold(read, into: &output)
             }
             // Audit records never change, so their readers need no old versions.
             if case .scan(let request) = read.question, case .page(_, let next, let point) = result,
                 record.keyspace != .audit
             {
                 noteServed(
-                    request, at: point.version, next: next, to: read.waiter.connection.id,
+                    request, at: point.version, next: next, to: read.waiter.client.id,
                     into: &output)
             }
             if read.waiter.meter.wantsDetails(of: read.waiter) {
                 read.waiter = read.explainedWaiter
             }
-            answer(read.waiter, result, framed: frame, into: &output)
+            answer(&read, with: result, frame: frame, into: &output)
         case .needs(let blockRead):
             // The pinned blocks count with their size after decompression.
             let bytes = max(read.blocks?.bytes ?? 0, read.slices?.bytes ?? 0) + blockRead.bytes
-            guard read.claimMemory(bytes) else { return hold(read) }
+            guard read.claimMemory(bytes) else { return hold(read, into: &output) }
             read.countMemory(bytes)
             read.waiter.beginFetch()
             let number = reads.awaitBlocks(read)

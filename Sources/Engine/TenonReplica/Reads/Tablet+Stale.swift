@@ -1,7 +1,7 @@
 import TenonCore
 import TenonKV
 import TenonRaft
-import TenonRequestGate
+import TenonWaiting
 import TenonWire
 
 /// Reads from a replica that may be behind the leader (Rule S8).

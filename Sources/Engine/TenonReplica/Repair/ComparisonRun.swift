@@ -1,6 +1,6 @@
 package import TenonCore
 import TenonKV
-package import TenonNodeBase
+package import TenonPeerWire
 import TenonRaft
 import TenonWire
 

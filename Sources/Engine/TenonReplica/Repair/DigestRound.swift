@@ -1,6 +1,6 @@
 package import TenonCore
 import TenonKV
-package import TenonNodeBase
+package import TenonPeerWire
 import TenonRaft
 
 /// The leader's comparison of the digests of a tablet's replicas (Rule S5).
@@ -77,7 +77,8 @@ package struct ContentReport {
 
     /// Creates a report.
     package init(version: Timestamp, digest: UInt64) {
-        (self.version, self.digest) = (version, digest)
+        self.version = version
+        self.digest = digest
     }
 }
 

@@ -80,7 +80,7 @@ package struct DivergenceNote: Hashable, Sendable {
 }
 
 extension Tablet {
-    package func take(_ note: DivergenceNote, into output: inout TabletOutput) {
+    func take(_ note: DivergenceNote, into output: inout TabletOutput) {
         health.diverged(note)
         switch note.remedy {
         case .rebuild: rebuild(because: note.reason, into: &output)

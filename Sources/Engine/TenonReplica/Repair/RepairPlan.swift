@@ -1,6 +1,6 @@
 import TenonCore
 import TenonLog
-import TenonNodeBase
+import TenonNodeLoop
 import TenonRaft
 
 /// Divides a recovered log into the part that the replica can use, and the entries that are lost.

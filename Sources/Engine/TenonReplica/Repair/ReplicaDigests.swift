@@ -78,11 +78,11 @@ private struct DigestHistory {
     }
 
     func forEach(after index: LogIndex, _ body: (LogIndex, UInt64) -> Void) {
-        var place = next
+        var position = next
         for _ in ring.indices {
-            place = (place == 0 ? ring.count : place) - 1
-            guard ring[place].index > index else { return }
-            body(ring[place].index, ring[place].digest)
+            position = (position == 0 ? ring.count : position) - 1
+            guard ring[position].index > index else { return }
+            body(ring[position].index, ring[position].digest)
         }
     }
 }
@@ -133,7 +133,8 @@ struct ContentDigest {
 
     /// Starts a scan, and drops the scan under way.
     mutating func begin(over machine: StateMachine, isSlow: Bool, now: Instant) {
-        (start, pauseEnd) = ((now, isSlow), nil)
+        start = (now, isSlow)
+        pauseEnd = nil
         scannedVersion = machine.digestVersion
         scan = ContentDigestScan(of: machine, interval: machine.bounds, at: scannedVersion)
         blocks = PinnedBlocks()
@@ -142,7 +143,8 @@ struct ContentDigest {
 
     /// Drops the scan under way. The next request for a digest begins a new scan.
     mutating func giveUp() {
-        (scan, pauseEnd) = (nil, nil)
+        scan = nil
+        pauseEnd = nil
         blocks = PinnedBlocks()
     }
 

@@ -1,6 +1,7 @@
 package import TenonCore
 import TenonKV
-package import TenonNodeBase
+package import TenonNodeLoop
+package import TenonPeerWire
 package import TenonRaft
 
 /// The repair of a replica that has lost log entries or its store (Rule L7).
@@ -18,13 +19,6 @@ extension Tablet {
             + "\(lost.last.index); it waits for them \(source), and does not vote"
     }
 
-    /// The number of lost entries and their range; nil if the log is whole.
-    package var loss: (count: Int, after: LogIndex, through: LogIndex)? {
-        guard let lost = raft.lost else { return nil }
-        let last = raft.lastPosition.index
-        return (last.distance(to: lost.last.index) - lost.aside.count, last, lost.last.index)
-    }
-
     /// Begins the repair of lost entries. Returns the note for the log; nil if the log is whole.
     package func beginRepair() -> RepairNote? {
         guard let lost = raft.lost else { return nil }
@@ -33,35 +27,8 @@ extension Tablet {
         return RepairNote(replica: replica, last: lost.last, term: lost.term)
     }
 
-    /// Ends the repair if no entry is missing any more. Returns whether it has ended now.
-    package func endRepairIfWhole() -> Bool {
-        guard health.isRepairing, raft.lostRange == nil, raft.isWhole else { return false }
-        reached(.repairEnded)
-        health.endRepair()
-        return true
-    }
-
-    /// Returns the lost entries, if it is time to ask the other nodes for them. A leader sends them
-    /// without a request, and has every committed entry.
-    package func takeRepairQuestion(now: Instant) -> Raft.LostRange? {
-        guard health.isRepairing, let range = raft.lostRange, raft.leader == nil,
-            health.isRepairRequestDue(now: now)
-        else { return nil }
-        return range
-    }
-
-    /// Returns the answer to another replica that has lost `range`.
-    package func answer(lost range: Raft.LostRange) -> RepairAnswer {
-        var answer = RepairAnswer(tablet: id, range: range, state: .notHeld)
-        if let entries = raft.entries(for: range, bytesMax: RepairAnswer.bytesMax) {
-            answer.state = entries.isEmpty ? .trimmed : .entries
-            answer.entries = entries
-        }
-        return answer
-    }
-
     /// Adds the entries that another replica has sent. Returns whether they have helped.
-    package func restoreEntries(from answer: RepairAnswer, now: Instant) -> Bool {
+    func restoreEntries(from answer: RepairAnswer, now: Instant) -> Bool {
         guard raft.lostRange == answer.range else { return false }
         raft.restore(answer.entries, for: answer.range, now: now)
         guard raft.lostRange != answer.range else { return false }
@@ -71,10 +38,25 @@ extension Tablet {
         return true
     }
 
-    /// Whether a replica that rebuilds its store should ask the leader for a snapshot now.
-    /// Returning true starts the interval anew.
-    package func beginSnapshotRequest(now: Instant) -> Bool {
-        !isLeader && leaderNode != NodeID(0) && health.isRebuildRequestDue(now: now)
+    /// Ends a complete repair, or asks for what is missing. Runs at each upkeep.
+    func continueRepair(
+        among node: some HostFacts, now: Instant, into output: inout TabletOutput
+    ) {
+        if health.isRepairing, raft.lostRange == nil, raft.isWhole {
+            reached(.repairEnded)
+            health.endRepair()
+            output.repair = .ended
+        } else if health.isRepairing, let range = raft.lostRange, raft.leader == nil,
+            health.isRepairRequestDue(now: now)
+        {
+            // A leader would send the entries without a request, and has every committed entry.
+            output.repair = .lacks(range)
+        }
+        // Raft cannot know that the store is lost, because the log is whole.
+        guard health.isRebuilding, !node.isReceivingSnapshot(of: id), !isLeader,
+            leaderNode != NodeID(0), health.isRebuildRequestDue(now: now)
+        else { return }
+        output.needsSnapshot = true
     }
 }
 
@@ -93,18 +75,35 @@ extension Tablet {
         }
         return nil
     }
+}
+
+/// The facts that repairs and comparisons need.
+extension TabletStatus {
+    /// The number of lost entries and their range; nil if the log is whole.
+    package var loss: (count: Int, after: LogIndex, through: LogIndex)? {
+        guard let lost = tablet.raft.lost else { return nil }
+        let last = tablet.raft.lastPosition.index
+        return (last.distance(to: lost.last.index) - lost.aside.count, last, lost.last.index)
+    }
+
+    /// Returns the answer to another replica that has lost `range`.
+    package func answer(lost range: Raft.LostRange) -> RepairAnswer {
+        var answer = RepairAnswer(tablet: tablet.id, range: range, state: .notHeld)
+        if let entries = tablet.raft.entries(for: range, bytesMax: RepairAnswer.bytesMax) {
+            answer.state = entries.isEmpty ? .trimmed : .entries
+            answer.entries = entries
+        }
+        return answer
+    }
 
     /// The last content digest of this replica.
     package var contentReport: ContentReport {
-        ContentReport(version: digests.content.version, digest: digests.content.digest)
+        ContentReport(
+            version: tablet.digests.content.version, digest: tablet.digests.content.digest)
     }
 
     /// The entry at which no majority agreed, while the replica waits for an operator.
     package var undecidedIndex: LogIndex? {
-        health.divergence.flatMap { $0.remedy == .operatorDecides ? $0.index : nil }
+        tablet.health.divergence.flatMap { $0.remedy == .operatorDecides ? $0.index : nil }
     }
-
-    /// Forgets a divergence, because the replica now has the leader's store. Returns whether there
-    /// was one.
-    package func forgetDivergence() -> Bool { health.forgetDivergence() }
 }

@@ -1,5 +1,6 @@
 import TenonCore
-import TenonNodeBase
+import TenonNodeLoop
+import TenonNodeSettings
 import TenonStore
 
 /// The progress of the scrubber, which verifies the tables of a tablet.

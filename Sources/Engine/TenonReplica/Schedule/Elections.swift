@@ -1,5 +1,7 @@
 package import TenonCore
-package import TenonNodeBase
+package import TenonNodeLoop
+import TenonNodeSettings
+import TenonPeerWire
 import TenonRaft
 import TenonWire
 
@@ -19,7 +21,9 @@ package final class Elections {
 
     /// Begins without an election.
     package init(of tablets: TabletTable, _ loop: NodeLoop) {
-        (self.tablets, self.loop, timers) = (tablets, loop, loop.configuration.timers)
+        self.tablets = tablets
+        self.loop = loop
+        timers = loop.configuration.timers
     }
 
     /// Whether any election waits until other elections have ended.
@@ -59,11 +63,17 @@ package final class Elections {
             }
     }
 
+    /// Whether the due timer of a replica may fire. Only an election may have to wait.
+    package func mayTick(_ tablet: Tablet, now: Instant, isThere: (NodeID) -> Bool) -> Bool {
+        !tablet.raft.isElectionDue || admit(tablet, now: now, isThere: isThere)
+    }
+
     /// Whether a replica whose election is due may stand now. Otherwise, the replica waits.
     ///
     /// Overloaded nodes answer late, and seem absent. So the elections that seem hopeless have a
     /// bound of their own. Otherwise, thousands of them would keep the nodes overloaded for good.
-    package func admit(_ tablet: Tablet, now: Instant, isThere: (NodeID) -> Bool) -> Bool {
+    func admit(_ tablet: Tablet, now: Instant, isThere: (NodeID) -> Bool) -> Bool {
+
         // A candidate that counts may repeat its requests, because links may have been down.
         if tablet.record.keyspace.isSystem || tablet.quiet.isElecting { return true }
         let period = timers.electionMin
@@ -187,7 +197,7 @@ package final class Elections {
     ///
     /// Runs after every turn in debug builds, and under the package trait `InvariantChecks`.
     package func checkCount() {
-        #if INVARIANT_CHECKS || DEBUG
+        #if INVARIANT_CHECKS
             let found = tablets.all.count { $0.quiet.isElecting }
             precondition(
                 count == found, "\(count) elections under way, but \(found) tablets have one")

@@ -1,6 +1,7 @@
 package import TenonCore
-package import TenonNodeBase
+package import TenonNodeLoop
 package import TenonRaft
+import TenonWaiting
 
 /// The state that ``TabletTable`` keeps with a tablet.
 struct TabletAgenda {
@@ -70,8 +71,8 @@ package final class TabletTable {
             "tablet \(tablet.id) is in another table")
         byID[tablet.id] = tablet
         tablet.agenda.isInTable = true
-        let place = all.lastIndex { $0.id < tablet.id }.map { $0 + 1 } ?? 0
-        all.insert(tablet, at: place)
+        let index = all.lastIndex { $0.id < tablet.id }.map { $0 + 1 } ?? 0
+        all.insert(tablet, at: index)
         touch(tablet)
     }
 
@@ -245,7 +246,7 @@ package final class TabletTable {
     ///
     /// Runs after every turn in debug builds, and under the package trait `InvariantChecks`.
     package func checkUntouched() {
-        #if INVARIANT_CHECKS || DEBUG
+        #if INVARIANT_CHECKS
             let touchedCount = all.count { $0.agenda.isTouched }
             precondition(
                 touched.count == touchedCount,
@@ -256,7 +257,7 @@ package final class TabletTable {
                     "no visit of tablet \(tablet.id) would begin its flush")
                 precondition(!tablet.hasWork, "tablet \(tablet.id) has work and nobody touched it")
                 precondition(
-                    tablet.requestOutput.touched.isEmpty && tablet.requestOutput.jobs.isEmpty,
+                    tablet.requestOutput.replies.isEmpty && tablet.requestOutput.jobs.isEmpty,
                     "tablet \(tablet.id) has answers or jobs that no visit would take")
                 precondition(
                     timers.due(of: tablet) <= tablet.nextDeadline,

@@ -38,13 +38,13 @@ struct TabletTimers {
     mutating func require(_ tablet: Tablet, by due: Instant) {
         guard due < .distantFuture else { return }
         let slot = slot(of: tablet)
-        let place = places[slot]
-        guard place < 0 || due < heap[place].due else { return }
+        let index = places[slot]
+        guard index < 0 || due < heap[index].due else { return }
         let element = Element(due: due, id: tablet.id, slot: slot)
-        if place < 0 {
+        if index < 0 {
             heap.insert(element) { places[$0.slot] = $1 }
         } else {
-            heap.replace(at: place, with: element) { places[$0.slot] = $1 }
+            heap.replace(at: index, with: element) { places[$0.slot] = $1 }
         }
     }
 
@@ -85,8 +85,8 @@ struct TabletTimers {
         return slot
     }
 
-    private mutating func removeElement(at place: Int) {
-        let removed = heap.remove(at: place) { places[$0.slot] = $1 }
+    private mutating func removeElement(at index: Int) {
+        let removed = heap.remove(at: index) { places[$0.slot] = $1 }
         places[removed.slot] = -1
     }
 }

@@ -1,6 +1,6 @@
 import TenonCore
-package import TenonRequestGate
 import TenonStore
+package import TenonWaiting
 
 /// Threads that help a node within a turn.
 package protocol Workers {
@@ -15,16 +15,17 @@ package protocol Workers {
 /// tablets share stands still. Changes of that state are deferred, and the loop then makes them in
 /// the order of the tablets. The result of a turn thus does not depend on the order of the workers.
 ///
-/// `@unchecked Sendable`: each worker uses one element of the arrays, and only while the loop waits.
+/// `@unchecked Sendable`: each worker uses one element of the arrays, and only while the loop
+/// waits.
 package final class TabletWorkers: @unchecked Sendable {
-    /// The most tablets in one call of ``run(_:clients:)``. This bounds the memory of the answers
-    /// that no connection counts yet.
+    /// The most tablets in one call of ``run(_:clients:deliver:)``. This bounds the memory of the
+    /// answers that no account counts yet.
     package static let groupMax = 32
 
     private let workers: any Workers
     private let threshold: Int
     private var busy: [Tablet] = []
-    private let deferred = (0..<groupMax).map { _ in DeferredAnswers() }
+    private let outputs = (0..<groupMax).map { _ in WorkerOutput() }
 
     /// - Parameter threshold: see ``NodeConfiguration/workerThreshold``.
     package init(_ workers: any Workers, threshold: Int) {
@@ -35,9 +36,13 @@ package final class TabletWorkers: @unchecked Sendable {
     /// Whether workers could help in a turn that visits this number of tablets.
     package func mayHelp(withTablets count: Int) -> Bool { count > 1 || threshold == 0 }
 
-    /// Applies entries and answers reads, with the output in ``Tablet/requestOutput``. Does nothing
-    /// if the work is too small to pay for waking threads.
-    package func run(_ tablets: ArraySlice<Tablet>, clients: ClientMemory) {
+    /// Applies entries and answers reads. Does nothing if the work is too small to pay for waking
+    /// threads.
+    ///
+    /// - Parameter deliver: takes the replies of each tablet. Its other output waits for its visit.
+    package func run(
+        _ tablets: ArraySlice<Tablet>, clients: ClientMemory, deliver: (borrowing Replies) -> Void
+    ) {
         precondition(tablets.count <= Self.groupMax, "a group of \(tablets.count) tablets")
         defer { busy.removeAll(keepingCapacity: true) }
         guard select(from: tablets) >= threshold, !busy.isEmpty else { return }
@@ -48,28 +53,35 @@ package final class TabletWorkers: @unchecked Sendable {
         let after = (clients.requestCount, clients.answerBytes)
         precondition(before == after, "workers changed the clients' memory: \(before), \(after)")
         for tablet in busy { tablet.store.settleCacheChanges() }
-        for (tablet, answers) in zip(busy, deferred) {
-            answers.deliver(of: tablet, into: &tablet.requestOutput)
+        for (tablet, worker) in zip(busy, outputs) {
+            worker.finishReads(of: tablet, into: &tablet.requestOutput)
+            swap(&tablet.requestOutput.replies, &worker.replies)
+            worker.replies.finish()
+            deliver(worker.replies)
+            worker.replies.removeAll()
         }
     }
 
     /// Collects the tablets that have work. Returns the work beside that of the busiest tablet,
     /// which is the most that threads can save.
     private func select(from tablets: ArraySlice<Tablet>) -> Int {
-        var (sum, most) = (0, 0)
+        var sum = 0
+        var most = 0
         for tablet in tablets {
             let work = tablet.dueWork
             if work > 0 { busy.append(tablet) }
-            (sum, most) = (sum + work, max(most, work))
+            sum = sum + work
+            most = max(most, work)
         }
         return sum - most
     }
 
-    private func work(at place: Int) {
-        let tablet = busy[place]
-        tablet.requestOutput.deferred = deferred[place]
+    private func work(at index: Int) {
+        let tablet = busy[index]
+        swap(&tablet.requestOutput.replies, &outputs[index].replies)
+        tablet.requestOutput.worker = outputs[index]
         tablet.applyCommitted(into: &tablet.requestOutput)
         tablet.serveReads(into: &tablet.requestOutput)
-        tablet.requestOutput.deferred = nil
+        tablet.requestOutput.worker = nil
     }
 }

@@ -1,5 +1,4 @@
 import TenonCore
-import TenonNodeBase
 import TenonStore
 
 /// Lets a few tablets at a time compact, in the order of their requests.

@@ -42,7 +42,8 @@ package struct DiskReserve {
         let interval = isBusy ? DiskReserve.busyInterval : DiskReserve.idleInterval
         guard !isMeasuring, measuredAt.map({ now >= $0 + interval }) ?? true else { return false }
         logBytes = (written, measuredAt == nil ? 0 : written - logBytes.total)
-        (isMeasuring, measuredAt) = (true, now)
+        isMeasuring = true
+        measuredAt = now
         return true
     }
 
@@ -54,7 +55,8 @@ package struct DiskReserve {
         // Writes continue until the next measurement. After a shortage, they return only with some
         // space to spare, so that the leaders do not move back and forth.
         bytes = flushBytes + needs.largestTable + (isShort ? marginBytes / 2 : logBytes.growth)
-        (spareBytes, largestStore) = (max(0, freeBytes - bytes), needs.largestStore)
+        spareBytes = max(0, freeBytes - bytes)
+        largestStore = needs.largestStore
         space.update(
             freeBytes: freeBytes - needs.promised, flushBytes: flushBytes,
             isShort: freeBytes < bytes - needs.borrowed && !isPlanted(.fullLogPassesForWritten))

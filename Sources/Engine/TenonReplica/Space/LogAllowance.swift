@@ -1,6 +1,6 @@
 import TenonCore
 import TenonLog
-import TenonNodeBase
+import TenonNodeLoop
 
 /// The share of the log's space that clients' writes may take.
 ///
@@ -37,7 +37,7 @@ struct LogAllowance {
     ///
     /// Runs after every turn in debug builds, and under the package trait `InvariantChecks`.
     func checkUncommitted(of tablets: [Tablet]) {
-        #if INVARIANT_CHECKS || DEBUG
+        #if INVARIANT_CHECKS
             let sum = tablets.reduce(0) { $0 + $1.logShare.uncommittedBytes }
             precondition(
                 uncommittedBytes == sum,

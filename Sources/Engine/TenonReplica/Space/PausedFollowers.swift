@@ -1,5 +1,4 @@
 import TenonCore
-import TenonNodeBase
 import TenonRaft
 import TenonStore
 

@@ -1,5 +1,5 @@
 import TenonCore
-import TenonNodeBase
+import TenonNodeSettings
 import TenonStore
 
 /// Lets the replicas of a node take turns at removing their garbage (Rule S13).
@@ -23,7 +23,8 @@ struct ReclaimQueue {
     init(_ configuration: NodeConfiguration, now: Instant) {
         interval = min(max(.milliseconds(500), configuration.retention / 2), .seconds(5))
         fullPurgeInterval = configuration.fullPurgeInterval
-        (nextRound, nextFullPurge) = (now + interval, now + fullPurgeInterval)
+        nextRound = now + interval
+        nextFullPurge = now + fullPurgeInterval
     }
 
     var isIdle: Bool { waiting.isEmpty && running.isEmpty }

@@ -1,6 +1,8 @@
 package import TenonCore
 import TenonLog
-package import TenonNodeBase
+package import TenonNodeLoop
+import TenonNodeSettings
+import TenonPeerWire
 package import TenonRaft
 import TenonStore
 package import TenonWire
@@ -32,7 +34,9 @@ package final class SharedSpace {
 
     /// Begins with the whole budget of the configuration.
     package init(of tablets: TabletTable, _ census: ReplicaCensus, _ loop: NodeLoop, now: Instant) {
-        (self.tablets, self.census, self.loop) = (tablets, census, loop)
+        self.tablets = tablets
+        self.census = census
+        self.loop = loop
         configuration = loop.configuration
         allowance = LogAllowance(memoryBytesMax: configuration.writeMemoryBytesMax)
         reserve = DiskReserve(configuration.store)
@@ -71,7 +75,8 @@ package final class SharedSpace {
 
     /// Sets the memory for writes, and whether the node exceeds its budget anyway (Rule Q7).
     package func limitMemory(to bytes: Int, isOverBudget: Bool) {
-        (allowance.memory.bytesMax, allowance.memory.isOverBudget) = (bytes, isOverBudget)
+        allowance.memory.bytesMax = bytes
+        allowance.memory.isOverBudget = isOverBudget
     }
 
     /// Updates the sums after the visit of a tablet, and tells the tablet whether it may write.
@@ -115,7 +120,7 @@ package final class SharedSpace {
     ///
     /// Runs after every turn in debug builds, and under the package trait `InvariantChecks`.
     package func checkSums() {
-        #if INVARIANT_CHECKS || DEBUG
+        #if INVARIANT_CHECKS
             allowance.checkUncommitted(of: tablets.all)
             let sum = tablets.all.reduce(0) { $0 + $1.logShare.memoryBytes }
             precondition(
@@ -340,9 +345,7 @@ package final class SharedSpace {
         tablet.raft.isLogFull =
             allowance.shortage.isLasting || isDiskShort
             || tablet.storeWork.isFailing && tablet.store.isMemtableFull
-        // A program of release 0.1.0 cannot read this report (Rule U1).
-        tablet.raft.reportsLogBacklog =
-            allowance.shortage.isBacklog && !isDiskShort && loop.cluster.logicInForce >= .backups
+        tablet.raft.reportsLogBacklog = allowance.shortage.isBacklog && !isDiskShort
     }
 
     /// Tells all tablets whether a write of the log has taken longer than the stall bound. Leaders
@@ -363,9 +366,9 @@ package final class SharedSpace {
             return
         }
         loop.start(.measureDisk, lane: .read) {
-            [fileSystem = loop.fileSystem, dataFolder = loop.dataFolder] in
+            [fileSystem = loop.fileSystem, dataDirectory = loop.dataDirectory] in
             do throws(FileError) {
-                return .freeSpace(bytes: try fileSystem.freeBytes(at: dataFolder))
+                return .freeSpace(bytes: try fileSystem.freeBytes(at: dataDirectory))
             } catch {
                 return .fileFailure(error)
             }

@@ -1,6 +1,5 @@
 import TenonCore
 import TenonKV
-import TenonNodeBase
 import TenonStore
 
 /// The committed entries that the state machine has not applied yet.
@@ -32,8 +31,8 @@ struct ApplyQueue {
     /// Returns the number of commands in the first entries.
     func commandCount(through last: LogIndex) -> Int {
         var count = 0
-        for place in 0..<min(entries.count, ApplyQueue.countedEntriesMax) {
-            let entry = entries[place]
+        for index in 0..<min(entries.count, ApplyQueue.countedEntriesMax) {
+            let entry = entries[index]
             guard entry.index <= last, entry.kind == .commands,
                 let stamps = CommandBatch.stamps(of: entry.payload)
             else { break }
@@ -59,7 +58,10 @@ struct ApplyQueue {
 
     // MARK: Snapshots
 
-    mutating func pause() { (isPaused, permit) = (true, .unneeded) }
+    mutating func pause() {
+        isPaused = true
+        permit = .unneeded
+    }
 
     /// Continues with the next entry, because the snapshot could not be installed.
     mutating func resume() { isPaused = false }
@@ -82,7 +84,10 @@ struct ApplyQueue {
 
     /// Notes that the state machine was replaced. The new state machine has applied all entries
     /// through `index`.
-    mutating func replaced(applied index: LogIndex) { (lastWrite, directoryWrites) = (index, nil) }
+    mutating func replaced(applied index: LogIndex) {
+        lastWrite = index
+        directoryWrites = nil
+    }
 
     /// Drops all entries, because this replica applies no further entries.
     mutating func removeAll() {

@@ -1,5 +1,5 @@
 import TenonCore
-import TenonNodeBase
+import TenonPeerWire
 
 /// Decides when the store of a tablet may begin flushes, merges and copies.
 struct StoreWork {

@@ -1,28 +1,40 @@
 import TenonCore
 import TenonRaft
-import TenonRequestGate
+import TenonWaiting
 package import TenonWire
 
 /// Answers to requests, and refusals of requests that this replica cannot serve.
 extension Tablet {
-    func answer(
-        _ waiter: RequestWaiter, _ answer: Answer, into output: inout TabletOutput
-    ) {
-        if let deferred = output.deferred { return deferred.add(answer, to: waiter) }
-        if waiter.connection.answer(waiter, answer) {
-            output.touched.append(waiter.connection)
-        }
+    /// Returns an answer that takes little memory, or cannot wait for it: an outcome or a refusal.
+    func answer(_ waiter: RequestWaiter, _ answer: Answer, into output: inout TabletOutput) {
+        // The gate decides whether the client has memory for an outcome with values.
+        let hasValues = answer.outcomeValueBytes > 0
+        if hasValues { output.replies.hasOutcomeValues = true }
+        let isEncodedHere = output.worker != nil && !hasValues
+        let frame = isEncodedHere ? output.replies.encode(answer, to: waiter) : nil
+        output.replies.add(answer, to: waiter, frame: frame)
     }
 
-    /// Sends an answer that a worker may have encoded as `frame`.
+    /// The size from which an undelivered answer counts, in bytes. The smaller answers of one visit
+    /// are too few to matter.
+    private static let countedBytesMin = 1_024
+
+    /// Returns the data that a read has found. Until its delivery, the data counts as memory of the
+    /// client, so that the later reads of this visit see it (Rule Q7).
+    ///
+    /// - Parameter frame: the encoded answer, if a worker has prepared it.
     func answer(
-        _ waiter: RequestWaiter, _ answer: Answer, framed frame: Bytes?,
+        _ read: inout PendingRead, with data: Answer, frame: Range<Int>? = nil,
         into output: inout TabletOutput
     ) {
-        guard let frame else { return self.answer(waiter, answer, into: &output) }
-        if waiter.connection.send(frame: frame, of: answer, to: waiter) {
-            output.touched.append(waiter.connection)
+        let bytes = frame?.count ?? data.valueBytes
+        if bytes >= Tablet.countedBytesMin, read.waiter.client.isOpen,
+            !isPlanted(.undeliveredAnswersUncounted)
+        {
+            let client = read.waiter.client
+            client.countLoading(upTo: bytes, for: &read.waiter)
         }
+        output.replies.add(data, to: read.waiter, frame: frame)
     }
 
     /// The refusal of a request that only a serving leader can answer.
@@ -49,7 +61,7 @@ extension Tablet {
 
     /// Refuses all waiting requests, because this replica no longer leads or no longer serves.
     /// Another leader may still commit the proposed writes, so their outcome is unknown.
-    package func refuseAll(_ refusal: Refusal, into output: inout TabletOutput) {
+    func refuseAll(_ refusal: Refusal, into output: inout TabletOutput) {
         var unknown = refusal
         unknown.isOutcomeUnknown = true
         for proposal in proposals.removeAll() {

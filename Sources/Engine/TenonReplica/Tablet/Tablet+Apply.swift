@@ -1,9 +1,9 @@
 import TenonCore
 import TenonKV
-import TenonNodeBase
+import TenonPeerWire
 import TenonRaft
-import TenonRequestGate
 import TenonStore
+import TenonWaiting
 import TenonWire
 
 extension Tablet {
@@ -21,7 +21,7 @@ extension Tablet {
         }
         while let entry = applying.first, !applying.isPaused, problem == nil {
             // A worker leaves splits, configurations and large entries to the event loop.
-            guard output.deferred == nil || entry.kind == .commands && applying.permit == .unneeded
+            guard output.worker == nil || entry.kind == .commands && applying.permit == .unneeded
             else { return }
             // No flush begins inside an entry. So such an entry waits for none, and ends the turn.
             let isResumed = machine.isInsideEntry
@@ -33,7 +33,7 @@ extension Tablet {
             guard isResumed || !waitsForOwnLog(entry) else { return }
             let isMerge = entry.mergeStep != nil
             if isMerge || entry.kind != .commands { agenda.hasChores = true }
-            if isMerge, output.deferred != nil || !prepareMergeStep(in: entry) { return }
+            if isMerge, output.worker != nil || !prepareMergeStep(in: entry) { return }
             let merge = isMerge ? machine.merge.plan : nil
             let split = effectiveSplit(entry)
             if let split, !ensureNewTabletExists(for: split, into: &output) { return }
@@ -184,11 +184,7 @@ extension Tablet {
         // state machine's last version.
         let base = machine.lastVersion.rawValue + 1 - UInt64(outcomes.count)
         let meter = proposal.waiters[0].meter
-        if let deferred = output.deferred {
-            deferred.add(proposal.times, first: proposal.waiters[0])
-        } else {
-            meter.applied(proposal.times, first: proposal.waiters[0])
-        }
+        output.replies.note(applied: proposal.times, first: proposal.waiters[0])
         var commands: [Bytes] = []
         if machine.hasCrowdedSessions {
             commands = entry.commands
@@ -196,32 +192,32 @@ extension Tablet {
                 sessionShares.applied(command, of: waiter.principal, machine, now: times.lastTurn)
             }
         }
-        // The meter does not count the slow requests of a worker until the worker has ended.
+        // The meter counts slow requests only when their answers are delivered.
         var detailsLeft = RequestMeter.slowPerRoundMax
-        var place = 0
+        var index = 0
         func answerNext(_ waiter: RequestWaiter) {
-            defer { place += 1 }
-            if case .notRun(.locked) = outcomes[place] {
+            defer { index += 1 }
+            if case .notRun(.locked) = outcomes[index] {
                 if commands.isEmpty { commands = entry.commands }
-                return retry(commands[place], for: waiter, into: &output)
+                return retry(commands[index], for: waiter, into: &output)
             }
-            let point = ReadPoint(tablet: id, version: Timestamp(base + UInt64(place)))
-            let result = Answer(outcomes[place], at: point)
+            let point = ReadPoint(tablet: id, version: Timestamp(base + UInt64(index)))
+            let result = Answer(outcomes[index], at: point)
             guard detailsLeft > 0, meter.wantsDetails(of: waiter) else {
                 return answer(waiter, result, into: &output)
             }
             detailsLeft -= 1
             var waiter = waiter
-            waiter.explain(command: place, of: entry, proposal.times)
+            waiter.explain(command: index, of: entry, proposal.times)
             answer(waiter, result, into: &output)
         }
         for waiter in proposal.waiters {
-            let first = Timestamp(base + UInt64(place))
+            let first = Timestamp(base + UInt64(index))
             if !waiter.isBatch {
                 answerNext(waiter)
-            } else if let common = commonAnswer(to: waiter, outcomes[place...], first: first) {
+            } else if let common = commonAnswer(to: waiter, outcomes[index...], first: first) {
                 answer(waiter, common, into: &output)
-                place += waiter.count
+                index += waiter.count
             } else {
                 for single in waiter.singles { answerNext(single) }
             }

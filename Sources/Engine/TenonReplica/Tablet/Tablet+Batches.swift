@@ -1,7 +1,7 @@
 import TenonCore
 import TenonKV
-import TenonRequestGate
 import TenonStore
+import TenonWaiting
 import TenonWire
 
 /// The work on the requests of a batch that share a waiter (Rule Q8).
@@ -26,12 +26,12 @@ extension Tablet {
             return nil
         }
         var writer = AnswerBatch.begin(.puts, of: id, at: first, capacity: 8 * members.count)
-        for place in members.indices {
+        for index in members.indices {
             // A repeated put has the version of its first run.
-            guard case .written(let version) = outcomes[outcomes.startIndex + place],
-                version.rawValue == first.rawValue + UInt64(place) || isPlanted(.batchSharesOutcome)
+            guard case .written(let version) = outcomes[outcomes.startIndex + index],
+                version.rawValue == first.rawValue + UInt64(index) || isPlanted(.batchSharesOutcome)
             else { return nil }
-            writer.identifier(members[place].id)
+            writer.identifier(members[index].id)
         }
         return .document(Bytes(writer.take()))
     }
@@ -41,7 +41,8 @@ extension Tablet {
     ///
     /// - Returns: the answer to the gets that remain in `read`; nil if none remains.
     func lookUpBatch(_ read: inout PendingRead, keysIn body: Bytes) -> Answer? {
-        let (members, blocks) = (read.waiter.members ?? [], noBlocks)
+        let members = read.waiter.members ?? []
+        let blocks = noBlocks
         let isSlow = read.waiter.meter.wantsDetails(of: read.waiter)
         let hasLocks = machine.hasOpenTransactions
         var writer = AnswerBatch.begin(
@@ -61,7 +62,8 @@ extension Tablet {
             }
             kept = kept ?? Array(members[..<place])
             var single = read
-            (single.waiter, single.question) = (read.waiter.single(member), .get(key, at: nil))
+            single.waiter = read.waiter.single(member)
+            single.question = .get(key, at: nil)
             single.deadline = read.waiter.arrivedAt + member.timeout
             reads.enqueue(single)
         }

@@ -1,4 +1,4 @@
-package import TenonCore
+import TenonCore
 import TenonKV
 import TenonRaft
 import TenonWire
@@ -25,14 +25,14 @@ extension Tablet {
         knowsTime: @autoclosure () -> Bool = true, now: Instant
     ) -> RaftMessage.Append {
         var last: Timestamp?
-        for (place, entry) in append.entries.enumerated() where entry.kind == .commands {
+        for (index, entry) in append.entries.enumerated() where entry.kind == .commands {
             guard let stamps = CommandBatch.stamps(of: entry.payload) else { continue }
             let isTimely =
                 stamps.last <= latest || entry.index <= append.commit
                 || raft.term(at: entry.index) == entry.term
                 || isLogicalStep(to: stamps.last, from: last ?? lastTimestamp(before: entry.index))
             guard isTimely else {
-                return withhold(append, from: place, at: stamps.last, warns: knowsTime(), now: now)
+                return withhold(append, from: index, at: stamps.last, warns: knowsTime(), now: now)
             }
             last = stamps.last
         }
@@ -48,10 +48,10 @@ extension Tablet {
     func lastTimestamp(before index: LogIndex) -> Timestamp {
         // While the store is rebuilt, the log can begin long after the last applied entry.
         let start = max(machine.appliedIndex, raft.basePosition.index)
-        var place = min(index, raft.lastPosition.index.next)
-        while place > start.next {
-            place = place.previous
-            if let entry = raft.entry(at: place), entry.kind == .commands,
+        var position = min(index, raft.lastPosition.index.next)
+        while position > start.next {
+            position = position.previous
+            if let entry = raft.entry(at: position), entry.kind == .commands,
                 let stamps = CommandBatch.stamps(of: entry.payload)
             {
                 return stamps.last
@@ -61,17 +61,17 @@ extension Tablet {
     }
 
     private func withhold(
-        _ append: RaftMessage.Append, from place: Int, at timestamp: Timestamp, warns: Bool,
+        _ append: RaftMessage.Append, from index: Int, at timestamp: Timestamp, warns: Bool,
         now: Instant
     ) -> RaftMessage.Append {
         reached(.untimelyEntryWithheld)
         var taken = append
-        taken.entries = Array(append.entries[..<place])
+        taken.entries = Array(append.entries[..<index])
         if warns, timestamps.refused(now: now) {
             requestOutput.notices.append(
                 Notice(
                     .warning, .entryUntimely, tablet: id,
-                    "tablet \(id): entry \(append.entries[place].index) has a time "
+                    "tablet \(id): entry \(append.entries[index].index) has a time "
                         + "(\(timestamp.wallTime.milliseconds) ms) more than 500 ms ahead of the "
                         + "agreed one: not acknowledged"))
         }
@@ -80,7 +80,7 @@ extension Tablet {
 
     /// Steps down if this leader's versions stay so far ahead of the clocks that no voter accepts
     /// its entries. A new leader continues without these entries.
-    package func stepDownIfUntimely(latest: Timestamp, now: Instant) {
+    func stepDownIfUntimely(latest: Timestamp, now: Instant) {
         let isUntimely =
             raft.role == .leader && raft.lastPosition.index > raft.commit && isLogAhead(of: latest)
         guard timestamps.note(isAhead: isUntimely, now: now) else { return }

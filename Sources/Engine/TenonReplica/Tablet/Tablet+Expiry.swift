@@ -1,8 +1,7 @@
 import TenonCore
 package import TenonKV
-import TenonNodeBase
+import TenonNodeLoop
 import TenonRaft
-import TenonRequestGate
 import TenonStore
 package import TenonWire
 
@@ -23,19 +22,14 @@ struct ExpirySearch {
     var proposed = LogPosition.zero
     var notBefore = Instant.zero
     var reviewNotBefore = Instant.zero
-    /// Whether logic version 4 was in force at the last turn.
-    var mayReview = false
-    /// The end of the log when this replica learnt of logic version 4 or a later one.
-    var lastOlderEntry = LogPosition.zero
     /// Whether the keyspace is under a legal hold, by the access rules of ``rulesVersion``.
     private(set) var isHeld = false
     private(set) var rulesVersion: Timestamp?
 
     /// Takes the node's access rules (Rule H1).
-    mutating func follow(_ copy: RulesCopy, in keyspace: KeyspaceID) {
-        isHeld =
-            copy.safeguards(of: keyspace)?.holds.isEmpty == false && !isPlanted(.heldValuesExpire)
-        rulesVersion = copy.rules.version
+    mutating func follow(rules version: Timestamp, isHeld: Bool) {
+        self.isHeld = isHeld && !isPlanted(.heldValuesExpire)
+        rulesVersion = version
     }
 }
 
@@ -59,7 +53,7 @@ extension Tablet {
             search.proposed.term != raft.term || search.proposed.index <= machine.appliedIndex
         else { return nil }
         let due = searchDeadline(at: time)
-        guard machine.expiries.needsReview, search.mayReview else { return due }
+        guard machine.expiries.needsReview else { return due }
         return min(due ?? search.reviewNotBefore, search.reviewNotBefore)
     }
 
@@ -73,7 +67,6 @@ extension Tablet {
 
     /// Proposes the deletion of the values that are due. If none is due, tidies stray expiries.
     func expireValues(now: Instant, into output: inout TabletOutput) {
-        expiry.mayReview = proposalLogic >= .aging
         guard let deadline = expiryDeadline, deadline <= now, let time = times.agreed else {
             return
         }
@@ -86,7 +79,8 @@ extension Tablet {
                 : machine.dueExpiries(at: Timestamp(time), blocks: blocks)
             switch found {
             case .needs(let read):
-                (expiry.blocks, expiry.isLoading) = (blocks, true)
+                expiry.blocks = blocks
+                expiry.isLoading = true
                 output.jobs.append((.expiryBlocks, .read, BackgroundJob.loading(read)))
             case .ready(let expiries):
                 expiry.blocks = nil
@@ -124,11 +118,8 @@ extension Tablet {
     /// Returns a refusal if a command could miss an older lifetime, and so make a value permanent.
     package func adoptionRefusal(of command: CheckedCommand) -> Refusal? {
         guard command.keepsLifetime, raft.role == .leader else { return nil }
-        // An entry that is not applied yet can record an older lifetime, too.
-        let older = expiry.lastOlderEntry
-        let isBehind =
-            machine.appliedTerm != raft.term
-            || older.term == raft.term && older.index > machine.appliedIndex
+        // An entry of an earlier term that is not applied yet can record an older TTL, too.
+        let isBehind = machine.appliedTerm != raft.term
         guard machine.expiries.isAdopting || isBehind else { return nil }
         return Refusal(
             .unavailable, "tablet \(id) still looks for lifetimes of older releases: try again",

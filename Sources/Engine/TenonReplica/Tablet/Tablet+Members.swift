@@ -1,8 +1,8 @@
 package import TenonCore
 import TenonKV
-package import TenonNodeBase
+import TenonPeerWire
 import TenonRaft
-package import TenonWire
+import TenonWire
 
 /// The nodes of replicas that have sent messages to this replica.
 ///
@@ -37,45 +37,39 @@ package struct MemberTarget {
 
     /// Creates a target.
     package init(voters: [Member], learners: [Member], acknowledgement: Acknowledgement) {
-        (self.voters, self.learners, self.acknowledgement) = (voters, learners, acknowledgement)
+        self.voters = voters
+        self.learners = learners
+        self.acknowledgement = acknowledgement
+    }
+}
+
+extension TabletCommand {
+    /// The node's steps for the members of a tablet (Rule C5).
+    package enum Members {
+        /// Takes the next step towards a target. Succeeds if the work has ended.
+        case advance(towards: MemberTarget, now: Instant)
+        /// Drops the acknowledgement rule in the configuration of this number (Rule C13).
+        case liftAcknowledgement(as: Generation, now: Instant)
+        /// Proposes the same members again, under the next number.
+        case restate(now: Instant)
+        /// Succeeds if the replica should ask now whether it is still a member.
+        case beginQuestion(now: Instant)
+        /// Lets the replica ask again, because its question had no receiver.
+        case repeatQuestion(at: Instant)
     }
 }
 
 extension Tablet {
-    /// The report on the tablet that its leader sends to the directory (Rule C5).
-    package var report: TabletDescriptor {
-        let membership = raft.membership
-        let voters =
-            membership.incoming
-            + membership.outgoing.filter {
-                !membership.incoming.contains($0)
-            }
-        return TabletDescriptor(
-            id: id, keyspace: record.keyspace, generation: generation,
-            lower: machine.bounds.lower, upper: machine.bounds.upper, leader: leaderNode,
-            configuration: membership.number,
-            voters: voters.inOrder,
-            learners: membership.learners.filter { !voters.contains($0) },
-            isJoint: membership.isJoint,
-            acknowledgement: membership.isJoint
-                ? Tablet.acknowledgementUnderWay(membership, voters: voters.count)
-                : membership.acknowledgement)
-    }
-
-    /// Whether this leader can report. A report contains the members and the key range of the same
-    /// moment, so it waits until the newest configuration is applied.
-    package var canReport: Bool { servesAsLeader && machine.appliedIndex >= raft.membershipIndex }
-
-    /// Returns the acknowledgement rule that the leader reports during a joint configuration.
-    ///
-    /// The old and the new voters have a rule each, and both rules apply. The report contains the
-    /// stricter rule. The report omits the sites, because the two rules number them differently.
-    private static func acknowledgementUnderWay(
-        _ membership: Membership, voters count: Int
-    ) -> Acknowledgement {
-        let rules = [membership.acknowledgement.rule, membership.outgoingAcknowledgement.rule]
-        let rule = rules.max { $0.rawValue < $1.rawValue } ?? .majority
-        return Acknowledgement(rule, sites: Array(repeating: .unknown, count: count))
+    func perform(members step: TabletCommand.Members) -> Bool {
+        switch step {
+        case .advance(let target, let now): return advanceMembers(towards: target, now: now)
+        case .liftAcknowledgement(let number, let now):
+            raft.liftAcknowledgement(as: number, now: now)
+        case .restate(let now): return restateMembers(now: now)
+        case .beginQuestion(let now): return beginMembershipQuestion(now: now)
+        case .repeatQuestion(let time): contacts.nextQuestion = time
+        }
+        return true
     }
 
     /// Whether the node has a voter with data. Only these voters count for a majority when replicas
@@ -102,9 +96,10 @@ extension Tablet {
     ///
     /// - Returns: whether the work has ended, because the target is reached or not allowed. The
     ///   leader then reports its members to the directory.
-    package func advanceMembers(towards target: MemberTarget, now: Instant) -> Bool {
+    func advanceMembers(towards target: MemberTarget, now: Instant) -> Bool {
         let membership = raft.membership
-        let (voters, acknowledgement) = (target.voters, target.acknowledgement)
+        let voters = target.voters
+        let acknowledgement = target.acknowledgement
         guard servesAsLeader, !membership.isJoint, split.proposed == nil else { return false }
         if membership.incoming == voters, membership.learners == target.learners,
             membership.acknowledgement == acknowledgement
@@ -147,56 +142,6 @@ extension Tablet {
         return false
     }
 
-    /// Drops the acknowledgement rule in the configuration `number`, as an operator has ordered
-    /// (Rule C13).
-    package func liftAcknowledgement(as number: Generation, now: Instant) {
-        raft.liftAcknowledgement(as: number, now: now)
-    }
-
-    // MARK: Members without a replica
-
-    /// The orders that create the replicas of learners which have never answered this leader.
-    package var ordersForLearners: [(node: NodeID, order: ClusterMessage)] {
-        raft.followers.filter {
-            $0.roundTrip == nil && raft.membership.learners.contains($0.member)
-        }
-        .map { order(creating: $0.member) }
-    }
-
-    /// The orders that create the replicas which silent members may lack; nil if all members have
-    /// answered this leader.
-    package var ordersForSilentMembers: [(node: NodeID, order: ClusterMessage)]? {
-        let silent = raft.followers.filter { $0.roundTrip == nil && $0.match == .zero }
-        return silent.isEmpty ? nil : silent.map(\.member).filter(mayLackReplica).map(order)
-    }
-
-    private func order(creating member: Member) -> (node: NodeID, order: ClusterMessage) {
-        var new = record
-        (new.replica, new.isWitness) = (member.replica, member.isWitness)
-        new.membership = raft.oldestMembership
-        return (member.node, .createReplica(new, provedBy: configurationNumber(naming: member)))
-    }
-
-    /// Whether a member may lack its replica: a learner, or a voter of the oldest configuration
-    /// that this leader knows. Any later voter was a learner before, so its replica exists.
-    ///
-    /// After a trim, the oldest known configuration also contains former learners. So only the
-    /// check on the member's node prevents a second replica with the same number.
-    private func mayLackReplica(_ member: Member) -> Bool {
-        if raft.membership.learners.contains(member) { return true }
-        return raft.oldestMembership.isVoter(member.replica)
-            && !isPlanted(.missingVoterNotTold)
-    }
-
-    /// Returns the number of the newest configuration that is known to be committed, if this
-    /// configuration lists `member` and no other replica on its node; 0 otherwise. The number
-    /// proves that an earlier replica on that node must go.
-    private func configurationNumber(naming member: Member) -> Generation {
-        let membership = raft.membership(at: raft.commit)
-        let there = membership.members.filter { $0.node == member.node }
-        return there == [member] ? membership.number : .none
-    }
-
     // MARK: Removed members
 
     /// Time without a leader after which a replica asks whether it is still a member.
@@ -204,7 +149,7 @@ extension Tablet {
 
     /// Whether the replica should ask now whether it is still a member. Returning true starts the
     /// wait anew.
-    package func beginMembershipQuestion(now: Instant) -> Bool {
+    func beginMembershipQuestion(now: Instant) -> Bool {
         // A new group that waits for its first election has no reason to doubt its members.
         let isNew = awaitsElection && raft.term == .zero
         guard raft.leader == nil, !isNew else {
@@ -217,14 +162,6 @@ extension Tablet {
         return due != nil
     }
 
-    /// Lets the replica ask again at `time`, because its question had no receiver.
-    package func repeatMembershipQuestion(at time: Instant) { contacts.nextQuestion = time }
-
-    /// Whether the log has lost no entry. Otherwise, the newest configuration is unknown.
-    package var isLogWhole: Bool { raft.isWhole }
-    /// Whether this replica knows that its newest configuration is committed.
-    package var isMembershipCommitted: Bool { raft.commit >= raft.membershipIndex }
-
     /// Returns the number of the tablet's configuration, if this configuration proves that `member`
     /// was removed. Returns nil in these cases:
     ///
@@ -233,7 +170,7 @@ extension Tablet {
     /// - The configuration is not committed, or lists the replica.
     /// - The configuration lists an earlier replica on the same node. The node would remove that
     ///   replica, too.
-    package func configurationNumber(without member: Member) -> Generation? {
+    func configurationNumber(without member: Member) -> Generation? {
         let membership = raft.membership
         guard servesAsLeader, raft.commit >= raft.membershipIndex,
             !membership.contains(member.replica),
@@ -245,7 +182,7 @@ extension Tablet {
     }
 
     /// Proposes the same members again, under the next number. Returns whether it has.
-    package func restateMembers(now: Instant) -> Bool {
+    func restateMembers(now: Instant) -> Bool {
         do throws(MembershipChangeError) {
             try raft.restateMembers(now: now)
             reached(.membersRestated)

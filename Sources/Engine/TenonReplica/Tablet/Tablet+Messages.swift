@@ -1,5 +1,5 @@
 package import TenonCore
-package import TenonNodeBase
+package import TenonNodeLoop
 package import TenonRaft
 
 /// The messages of the Raft group, and the links that carry them.
@@ -43,6 +43,14 @@ extension Tablet {
         return nil
     }
 
+    /// Returns the entries of an append, if this is an idle follower that only needs to write them.
+    /// Returns false if the replica needs a visit.
+    package func takeEntries(now: Instant, into output: inout TabletOutput) -> Bool {
+        guard onlyHasNewEntries else { return false }
+        takeReadies(now: now, into: &output)
+        return true
+    }
+
     /// Returns the proof that a replica which asks for a vote was removed; nil if there is none.
     private func removalProof(forSenderOf message: RaftMessage, on node: NodeID) -> Generation? {
         switch message.body {
@@ -54,31 +62,16 @@ extension Tablet {
         return proof
     }
 
-    /// Notes that a heartbeat to a follower can arrive before earlier entries.
-    package func noteHeartbeatPassed(to follower: ReplicaID) {
-        raft.noteHeartbeatPassed(to: follower)
-    }
-
     /// Tells a leader how its followers are reached in this turn.
-    ///
-    /// - Parameters:
-    ///   - relaysAny: whether the node reaches any peer through a relay (Rule C8).
-    ///   - isRelayed: whether entries for a node pass through a relay.
-    ///   - freeBytes: the bytes of entries that the way to a node takes.
-    package func noteLinks(
-        relaysAny: @autoclosure () -> Bool, isRelayed: (NodeID) -> Bool, freeBytes: (NodeID) -> Int
-    ) {
+    func noteLinks(of node: some HostFacts) {
         guard raft.role == .leader, !raft.isResting, hasChores || raft.hasUnsentEntries else {
             return
         }
-        let relaysAny = relaysAny()
+        let relaysAny = node.relaysAny
         if relaysAny || quiet.hasRelays {
             quiet.hasRelays = relaysAny
-            raft.noteRelays(isRelayed)
+            raft.noteRelays { node.relay(to: $0) != nil }
         }
-        raft.noteLinkSpace(freeBytes)
+        raft.noteLinkSpace { node.freeBytes(for: id, to: node.relay(to: $0) ?? $0) ?? .max }
     }
-
-    /// The nodes whose links did not take all entries of this leader.
-    package var nodesBehindBusyLinks: [NodeID] { isLeader ? raft.nodesBehindBusyLinks : [] }
 }

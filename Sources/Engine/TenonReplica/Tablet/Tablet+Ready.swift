@@ -1,9 +1,8 @@
-package import TenonCore
+import TenonCore
 import TenonKV
 import TenonLog
-package import TenonNodeBase
-package import TenonRaft
-package import TenonRequestGate
+import TenonNodeLoop
+import TenonRaft
 import TenonWire
 
 extension Tablet {
@@ -11,61 +10,8 @@ extension Tablet {
     /// ms of work (Rule S9). The last entry may exceed this bound.
     static let commandsAppliedPerTurn = 4_096
 
-    /// Tells the replica what has changed on its node. This is the first step of a visit.
-    package func observe(
-        _ access: AccessCheck, _ clock: NodeClock, _ roundTrips: RoundTrips, slack: TimeSpan,
-        now: Instant
-    ) {
-        raft.note(roundTrips, slack: slack, now: now)
-        times.newestAcceptable = clock.newestAcceptable
-        if expiry.rulesVersion != access.copy.rules.version {
-            expiry.follow(access.copy, in: keyspace)
-        }
-    }
-
-    /// Whether a timer of the Raft group is due.
-    package func isTickDue(now: Instant) -> Bool { raft.nextDeadline <= now && needsTicks }
-
-    /// Runs the timers of the Raft group.
-    ///
-    /// - Parameter mayStand: whether a due election may begin now.
-    package func tick(now: Instant, wallTime: WallTime, mayStand: () -> Bool) {
-        guard !raft.isElectionDue || mayStand() else {
-            return
-        }
-        raft.tick(now: now, wallTime: wallTime)
-    }
-
-    /// Begins the tablet's turn. Proposes the collected writes, and starts a round for the
-    /// collected reads.
-    package func beginTurn(time: WallTime?, now: Instant, into output: inout TabletOutput) {
-        times.lastTurn = now
-        times.agreed = time
-        continueTransactions(now: now, into: &output)
-        if !pending.held.isEmpty { releaseHeldWrites(into: &output) }
-        if !pending.draft.isEmpty { closeEntry(at: time, into: &output) }
-        startReads(now: now)
-    }
-
-    /// Whether ``serveGets(time:now:into:)`` can replace the steps of this turn.
-    package var hasOnlyGets: Bool { agenda.hasOnlyGets && !hasChores && raft.sharesHeartbeats }
-
-    /// Starts a round for new gets, and answers the confirmed ones.
-    package func serveGets(time: WallTime?, now: Instant, into output: inout TabletOutput) {
-        (times.lastTurn, times.agreed) = (now, time)
-        skipUpkeep(now: now)
-        startReads(now: now)
-        while raft.hasReady { take(raft.takeReady(), into: &output) }
-        serveReads(into: &output)
-        // A get may have met a lock, and asked for the votes of its transaction.
-        if output.lookUps > 0, machine.hasOpenTransactions {
-            continueTransactions(now: now, into: &output)
-            if hasWork { output.wantsTurn = true }
-        }
-    }
-
     /// Does the work that Raft returns.
-    package func takeReadies(now: Instant, into output: inout TabletOutput) {
+    func takeReadies(now: Instant, into output: inout TabletOutput) {
         while raft.hasReady { take(raft.takeReady(), into: &output) }
         proposals.note(durable: raft.durableIndex, commit: raft.commit, now: now)
         continueRestore(into: &output)
@@ -78,30 +24,7 @@ extension Tablet {
         return applying.commandCount(through: last) + reads.cost(through: last)
     }
 
-    /// Ends the tablet's turn: applies entries, answers reads, and starts the jobs that follow.
-    package func finishTurn(time: WallTime?, now: Instant, into output: inout TabletOutput) {
-        applyCommitted(into: &output)
-        if !applying.isPaused {
-            serveReads(into: &output)
-            continueCatchUps(into: &output)
-        }
-        if hasChores || output.hasApplied || output.lookUps > 0 {
-            continueTransactions(now: now, into: &output)
-        }
-        if hasChores { expireValues(now: now, into: &output) }
-        if trimmer.isUnfinished || canDropMore() || trimmer.haveFollowersCaughtUp(raft) {
-            trim(into: &output)
-        }
-        // A new leader proposes writes only after it has applied its no-op. The calls above may
-        // have applied the no-op.
-        if !pending.draft.isEmpty { closeEntry(at: time, into: &output) }
-        if raft.hasReady { output.wantsTurn = true }
-        guard hasChores else { return }
-        startStoreWork(now: now, into: &output)
-        continueContentDigest(into: &output)
-    }
-
-    private func take(_ ready: Ready, into output: inout TabletOutput) {
+    func take(_ ready: Ready, into output: inout TabletOutput) {
         queueRecords(of: ready, into: &output)
         if output.messages.isEmpty {
             output.messages = ready.messages

@@ -1,9 +1,9 @@
 package import TenonCore
 import TenonKV
-package import TenonNodeBase
+package import TenonPeerWire
 import TenonRaft
-package import TenonRequestGate
 import TenonStore
+package import TenonWaiting
 package import TenonWire
 
 /// The checks and the requests of clients. Their output waits until the replica's next visit.
@@ -42,30 +42,16 @@ extension Tablet {
     /// counts as a scan.
     package func tenant(of request: Request) -> KeyspaceID {
         switch request.body {
-        case .backup: RequestAdmission.streams
+        case .backup: KeyspaceID.streams
         case .watch(let watch)
         where watch.after ?? .zero >= reads.watches.recent?.start ?? machine.lastVersion:
-            RequestAdmission.streams
+            KeyspaceID.streams
         default: request.header.keyspace
         }
     }
 
-    /// The live data of this tablet; nil unless this replica leads.
-    package var sizeForQuota: QuotaUse.Size? {
-        guard servesAsLeader, problem == nil, !isWitness else { return nil }
-        // After a split, the tables also hold the keys of the other tablet.
-        let own = store.bytesOnDisk(from: machine.bounds.lower, upTo: machine.bounds.upper)
-        let bytes = min(store.status.garbage.liveBytes, own + store.memtableBytes)
-        return QuotaUse.Size(tablet: id, generation: generation, bytes: UInt64(bytes))
-    }
-
     /// Counts requests for the rate in the status.
     package func countRequests(_ count: Int, now: Instant) { tally.countRequests(count, now: now) }
-
-    /// Answers a request that does not enter the replica.
-    package func answer(_ waiter: RequestWaiter, _ answer: Answer) {
-        self.answer(waiter, answer, into: &requestOutput)
-    }
 
     /// Takes a read that has passed the checks of the node.
     package func submit(
@@ -77,30 +63,35 @@ extension Tablet {
     }
 
     /// Orders all replicas to compute a digest of their content (Rule S5).
-    package func orderContentDigest(for waiter: RequestWaiter) {
-        answer(waiter, proposeUpkeep(.contentDigest) == nil ? .refusal(notProposed) : .done)
+    package func orderContentDigest() -> Answer {
+        proposeUpkeep(.contentDigest) == nil ? .refusal(notProposed) : .done
     }
 
     /// Hands the leadership to `node`, at the request of a client.
-    package func transferLeadership(to node: NodeID, for waiter: RequestWaiter, now: Instant) {
-        guard servesAsLeader else {
-            return answer(waiter, .refusal(notServing))
-        }
+    package func transferLeadership(to node: NodeID, now: Instant) -> Answer {
+        guard servesAsLeader else { return .refusal(notServing) }
         guard let target = raft.membership.incoming.first(where: { $0.node == node }) else {
-            let refusal = Refusal(.invalid, "node \(node) has no voter of tablet \(id)")
-            return answer(waiter, .refusal(refusal))
+            return .refusal(Refusal(.invalid, "node \(node) has no voter of tablet \(id)"))
         }
         do {
             try raft.transferLeadership(to: target.replica, now: now)
-            answer(waiter, .done)
+            return .done
         } catch {
-            answer(
-                waiter,
-                .refusal(
-                    Refusal(
-                        .unavailable,
-                        "node \(node) cannot take over tablet \(id): \(error)",
-                        retryAfterMilliseconds: 50)))
+            let text = "node \(node) cannot take over tablet \(id): \(error)"
+            return .refusal(Refusal(.unavailable, text, retryAfterMilliseconds: 50))
         }
+    }
+}
+
+/// The fact that the quotas need (Rule Q3).
+extension TabletStatus {
+    /// The live data of this tablet; nil unless this replica leads.
+    package var sizeForQuota: QuotaUse.Size? {
+        guard tablet.servesAsLeader, tablet.problem == nil, !tablet.isWitness else { return nil }
+        // After a split, the tables also hold the keys of the other tablet.
+        let own = tablet.store.bytesOnDisk(
+            from: tablet.machine.bounds.lower, upTo: tablet.machine.bounds.upper)
+        let bytes = min(tablet.store.status.garbage.liveBytes, own + tablet.store.memtableBytes)
+        return QuotaUse.Size(tablet: tablet.id, generation: tablet.generation, bytes: UInt64(bytes))
     }
 }

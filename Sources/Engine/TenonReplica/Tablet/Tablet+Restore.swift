@@ -1,6 +1,6 @@
-package import TenonCore
+import TenonCore
 import TenonKV
-import TenonNodeBase
+import TenonNodeLoop
 import TenonRaft
 import TenonStore
 import TenonWire
@@ -76,7 +76,7 @@ extension Tablet {
     }
 
     /// Continues the log after the snapshot that the store and the state machine now contain.
-    package func beginAfterSnapshot(now: Instant, into output: inout TabletOutput) {
+    func beginAfterSnapshot(now: Instant, into output: inout TabletOutput) {
         do {
             let membership = try Membership(payload: machine.flushedConfiguration.array)
             let position = LogPosition(index: machine.appliedIndex, term: machine.appliedTerm)

@@ -8,14 +8,11 @@ import TenonRaft
 /// floor in its log, and no write that older rules have admitted can follow the floor.
 extension Tablet {
     /// The highest floor that this replica has applied, or has proposed in the current term.
-    package var rulesFloor: Timestamp {
+    var rulesFloor: Timestamp {
         max(
             machine.rulesFloor,
             pending.proposedFloor.term == raft.term ? pending.proposedFloor.floor : .zero)
     }
-
-    /// The highest floor that this replica has applied.
-    package var appliedRulesFloor: Timestamp { machine.rulesFloor }
 
     /// Whether the tablet may serve a request that rules of this version have admitted.
     func accepts(rulesVersion: Timestamp) -> Bool {
@@ -25,10 +22,18 @@ extension Tablet {
     }
 
     /// Proposes a new floor. Returns false if no entry can be proposed now.
-    package func proposeRulesFloor(_ floor: Timestamp) -> Bool {
+    func proposeRulesFloor(_ floor: Timestamp) -> Bool {
         guard proposeUpkeep(.raiseRulesFloor(to: floor)) != nil else { return false }
         pending.proposedFloor = (floor, raft.term)
         return true
     }
+}
 
+/// The floors that the node spreads and reports.
+extension TabletStatus {
+    /// The highest floor that this replica has applied.
+    package var appliedRulesFloor: Timestamp { tablet.machine.rulesFloor }
+
+    /// The highest floor that this replica has applied, or has proposed in the current term.
+    package var rulesFloor: Timestamp { tablet.rulesFloor }
 }

@@ -1,10 +1,11 @@
 package import TenonCore
 import TenonDirectory
 import TenonKV
-package import TenonNodeBase
-package import TenonRaft
-import TenonRequestGate
+package import TenonNodeLoop
+import TenonNodeSettings
+import TenonRaft
 import TenonStore
+import TenonWaiting
 import TenonWire
 
 /// Settings from the directory that this replica follows.
@@ -16,8 +17,8 @@ struct TabletSettings {
     var gate = KeyspaceGate.open
     /// Whether another voter is in a more preferred city.
     var isRemote = false
-    /// The logic version of the entries that this replica proposes (Rule S6).
-    var logicVersion = LogicVersion.first
+    /// The cluster version of the entries that this replica proposes (Rule S6).
+    var clusterVersion = ClusterVersion.oldestLive
 }
 
 /// The settings that a replica takes from its node.
@@ -28,16 +29,13 @@ extension Tablet {
     /// - Complexity: O(log keyspaces + log nodes).
     package func follow(_ cluster: ClusterView, on node: NodeID) -> Bool {
         settings.isRemote = cluster.homes.isRemote(node, id)
-        let logic = isPlanted(.newestLogicAtOnce) ? .newest : cluster.logicInForce
-        if proposalLogic < .aging, logic >= .aging { expiry.lastOlderEntry = raft.lastPosition }
-        // A new logic version can start the review of the tablet's expiries.
-        let hasReview =
-            exchange(&settings.logicVersion, with: logic) != logic && machine.expiries.needsReview
-        store.logic = logic
+        settings.clusterVersion = isPlanted(.newestLogicAtOnce) ? .newest : cluster.versionInForce
+        // Until tablet 1 has committed a migration, new tables keep their older formats.
+        store.logic = isPlanted(.newestLogicAtOnce) ? .newest : cluster.directory.logic.inForce
         raft.dataSites = cluster.sites.sites(of: keyspace)
         guard keyspace != .directory else {
             history.retention = configuration.retention
-            return hasReview
+            return false
         }
         let listed = cluster.directory.keyspace(keyspace)
         history.retention = listed.map {
@@ -49,20 +47,23 @@ extension Tablet {
         settings.splitAboveBytes = listed?.splitAboveBytes ?? 0
         settings.splitsByLoad = listed?.allowsLoadSplits == true || isPlanted(.loadSplitsUnasked)
         settings.gate = keyspace.isSystem ? .open : KeyspaceGate(listed?.state)
-        return hasReview || usedLeases != raft.usesLeases
+        return usedLeases != raft.usesLeases
     }
 
     /// Takes the election priority of the node. It is lower if the tablet has another voter in a
     /// more preferred city.
     ///
     /// - Returns: whether the priority has changed, so that the replica needs a turn.
-    package func follow(_ own: LeaderPriority) -> Bool {
+    func follow(_ own: LeaderPriority) -> Bool {
         let priority = own == .first && settings.isRemote ? .remote : own
         guard raft.priority != priority else { return false }
         raft.priority = priority
         return true
     }
+}
 
+/// The setting that the access rules decide.
+extension TabletStatus {
     /// Whether the keyspace is under a legal hold, by the rules of the replica's last visit.
-    package var isUnderHold: Bool { expiry.isHeld }
+    package var isUnderHold: Bool { tablet.expiry.isHeld }
 }

@@ -1,7 +1,8 @@
 package import TenonCore
 import TenonKV
 import TenonLog
-package import TenonNodeBase
+package import TenonNodeLoop
+import TenonNodeSettings
 import TenonRaft
 package import TenonStore
 import TenonWire
@@ -90,10 +91,7 @@ extension Tablet {
     }
 
     /// Asks for a flush of the memtable.
-    package func wantFlush() { storeWork.wantFlush() }
-
-    /// Gives the store new keys, under which it then rewrites its files.
-    package func use(keyring: (any Keyring)?) { store.use(keyring: keyring) }
+    func wantFlush() { storeWork.wantFlush() }
 
     /// Starts the next slice of a job.
     func run(_ job: any StoreJob, into output: inout TabletOutput) {

@@ -2,11 +2,8 @@ package import TenonCore
 import TenonRaft
 
 extension Tablet {
-    /// Whether `voter` was the last target of a transfer that this leader has given up.
-    package func wasLate(_ voter: Member) -> Bool { raft.lateTarget == voter.replica }
-
     /// Hands the leadership to `voter`. Returns false if the voter cannot take over now.
-    package func handOver(toVoter voter: Member, now: Instant) -> Bool {
+    func handOver(toVoter voter: Member, now: Instant) -> Bool {
         do throws(TransferError) {
             try raft.transferLeadership(to: voter.replica, now: now)
             return true

@@ -1,6 +1,8 @@
-package import TenonCore
+import TenonCore
 import TenonKV
-import TenonNodeBase
+import TenonNodeLoop
+import TenonNodeSettings
+import TenonPeerWire
 import TenonRaft
 import TenonWire
 
@@ -12,7 +14,7 @@ extension Tablet {
     ///
     /// - Parameter tabletCount: the number of tablets in the cluster.
     /// - Returns: whether the upkeep was due.
-    package func upkeepIfDue(
+    func upkeepIfDue(
         now: Instant, time: WallTime?, tabletCount: Int, into output: inout TabletOutput
     ) -> Bool {
         guard now >= upkeepDeadline(horizon: now) else {
@@ -109,7 +111,7 @@ extension Tablet {
     var servesClients: Bool { tally.hasRequests || reads.hasWaiting || reads.watches.recent != nil }
 
     /// Whether this is an idle follower whose new entries only need their way to the log.
-    package var onlyHasNewEntries: Bool {
+    var onlyHasNewEntries: Bool {
         raft.onlyHasNewEntries && !agenda.isTouched && keepsDeadlines
     }
 
@@ -118,7 +120,7 @@ extension Tablet {
 
     /// Notes a visit without upkeep. No timer was due, so an overdue check had no request to look
     /// at, and the requests of this visit need none yet.
-    package func skipUpkeep(now: Instant) {
+    func skipUpkeep(now: Instant) {
         if now >= times.lastCheck + TurnSchedule.upkeepInterval { times.lastCheck = now }
     }
 

@@ -1,6 +1,7 @@
 import TenonCore
 import TenonKV
-import TenonNodeBase
+import TenonNodeSettings
+import TenonPeerWire
 import TenonRaft
 import TenonStore
 import TenonWire

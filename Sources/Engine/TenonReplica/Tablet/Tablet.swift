@@ -1,6 +1,7 @@
 package import TenonCore
 import TenonKV
-import TenonNodeBase
+import TenonNodeSettings
+import TenonPeerWire
 import TenonRaft
 import TenonStore
 import TenonWire
@@ -159,7 +160,7 @@ package final class Tablet {
 
     /// Ends the replica's service until a snapshot has replaced its store. The content of the store
     /// is lost, but the log is whole.
-    package func rebuild(because reason: String, into output: inout TabletOutput) {
+    func rebuild(because reason: String, into output: inout TabletOutput) {
         guard problem == nil else { return }
         reached(.storeRebuildBegun)
         quarantine("rebuilding its store: \(reason)", as: .storeDamaged, into: &output)
@@ -175,13 +176,8 @@ package final class Tablet {
     }
 
     /// Returns the output of this turn's requests, and starts an empty output.
-    package func takeRequestOutput() -> TabletOutput {
+    func takeRequestOutput() -> TabletOutput {
         exchange(&requestOutput, with: TabletOutput())
-    }
-
-    /// Does the same with an empty `output`, which keeps its memory if the requests have left none.
-    package func moveRequestOutput(to output: inout TabletOutput) {
-        if !requestOutput.isEmpty { swap(&requestOutput, &output) }
     }
 }
 

@@ -1,5 +1,5 @@
 import TenonCore
-import TenonNodeBase
+import TenonPeerWire
 
 /// The votes of other participants that arrive before this tablet has voted (Rule S10).
 ///
@@ -15,7 +15,8 @@ struct EarlyVotes {
         private var later: [Vote] = []
 
         fileprivate init(_ message: TransactionMessage, now: Instant) {
-            (participantsDigest, since) = (message.name.participantsDigest, now)
+            participantsDigest = message.name.participantsDigest
+            since = now
             first = (message.from, message.standing)
         }
 

@@ -1,6 +1,6 @@
 import TenonCore
 import TenonKV
-import TenonRequestGate
+import TenonWaiting
 
 /// The age of a write. Of two writes that want the same key, the older write goes first.
 struct Seniority: Comparable {
@@ -33,7 +33,8 @@ struct LockedWrite {
             let command = try CommandHeader(from: &reader)
             guard let session = command.session else { throw .malformed("no session") }
             if let prepare = AdjustingPrepare.read(reader, after: command) {
-                (header, request) = (prepare.header, prepare.locks)
+                header = prepare.header
+                request = prepare.locks
             } else {
                 let operation = try Operation(kind: command.kind, from: &reader)
                 header =

@@ -1,6 +1,5 @@
 import TenonCore
 import TenonKV
-import TenonNodeBase
 
 /// The locks that prepares will take when their entries are applied.
 ///
@@ -31,7 +30,8 @@ struct ProposedLocks {
     ///
     /// - Parameter hasDraft: false if the remaining prepares were refused, or wait for the disk.
     mutating func release(through applied: LogIndex, hasDraft: Bool) -> Bool {
-        var (hasEnded, hadRanges) = (false, false)
+        var hasEnded = false
+        var hadRanges = false
         while let ended = takeEnded(through: applied, hasDraft: hasDraft) {
             hasEnded = true
             for request in ended {

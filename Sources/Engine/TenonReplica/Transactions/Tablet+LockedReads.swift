@@ -1,7 +1,7 @@
 import TenonCore
 import TenonKV
 import TenonRaft
-import TenonRequestGate
+import TenonWaiting
 import TenonWire
 
 /// The progress of a read of the newest values that has met a lock.
@@ -80,7 +80,7 @@ extension Tablet {
         if let version = read.lockWait?.version, version >= machine.readFloor(in: machine.bounds) {
             return true
         }
-        let owner = WritePauses.Owner.request(read.waiter.connection.id, read.waiter.request)
+        let owner = WritePauses.Owner.request(read.waiter.client.id, read.waiter.request)
         guard let lowest else {
             endPause(of: owner)
             read.lockWait?.version = machine.lastVersion

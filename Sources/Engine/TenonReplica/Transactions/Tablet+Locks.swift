@@ -1,8 +1,8 @@
-package import TenonCore
+import TenonCore
 import TenonKV
-import TenonNodeBase
+import TenonNodeLoop
 import TenonRaft
-import TenonRequestGate
+import TenonWaiting
 import TenonWire
 
 /// Writes that meet the lock of an open transaction (Rule S10).
@@ -18,7 +18,7 @@ extension Tablet {
 
     /// Notes that the node has refused a write, so that the other parts of its transaction need not
     /// keep their locks.
-    package func noteRefusal(of command: Bytes) {
+    func noteRefusal(of command: Bytes) {
         var reader = ByteReader(command)
         guard Command.isPrepare(command), !isPlanted(.refusedPartAwaited),
             let session = (try? CommandHeader(from: &reader))?.session

@@ -16,7 +16,8 @@ extension Tablet {
         -> Bool
     {
         guard hasValidPauses else { return false }
-        let (version, span) = (machine.lastVersion, min(span, pauseMax))
+        let version = machine.lastVersion
+        let span = min(span, pauseMax)
         return transactions.pauses.begin(
             owner, for: keys, after: version, lasting: span, now: times.lastTurn)
     }
@@ -46,7 +47,8 @@ extension Tablet {
         guard !transactions.pauses.isEmpty,
             let newest = machine.changes.lazy.map(\.version).max()
         else { return }
-        var (keys, ranges) = ([Bytes](), [KeyInterval]())
+        var keys = [Bytes]()
+        var ranges = [KeyInterval]()
         for applied in machine.changes {
             if case .deleteRange(let from, let to) = applied.change {
                 ranges.append(KeyInterval(lower: from, upper: to))

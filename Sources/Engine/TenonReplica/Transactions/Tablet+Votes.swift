@@ -1,6 +1,6 @@
 package import TenonCore
 import TenonKV
-package import TenonNodeBase
+package import TenonPeerWire
 import TenonRaft
 import TenonWire
 
@@ -38,9 +38,7 @@ extension Tablet {
         transactions.queue.locksChanged()
         transactions.lead = term.map { term in
             let standing = machine.standingEvents
-            return (
-                term, VoteExchange(tablet: id, logic: proposalLogic, standing: standing, now: now)
-            )
+            return (term, VoteExchange(tablet: id, standing: standing, now: now))
         }
         return true
     }
@@ -50,8 +48,8 @@ extension Tablet {
         guard !machine.events.isEmpty else { return }
         var declined: Set<TransactionID> = []
         var hasEnded = false
-        let (leads, now) = (transactions.lead?.term == machine.appliedTerm, times.lastTurn)
-        if leads { transactions.lead?.votes.follow(machine.logic) }
+        let leads = transactions.lead?.term == machine.appliedTerm
+        let now = times.lastTurn
         for event in machine.events {
             if leads { transactions.lead?.votes.note(event, now: now) }
             switch event {
@@ -109,7 +107,7 @@ extension Tablet {
             !steps.isEmpty
         {
             let highest = steps.lazy.compactMap(\.version).max()
-            var batch = CommandBatchBuilder(logicVersion: proposalLogic)
+            var batch = CommandBatchBuilder(clusterVersion: proposalVersion)
             batch.append(steps: steps)
             guard proposeUpkeep(batch: batch, above: highest ?? .zero) != nil else {
                 transactions.lead?.votes.putBack(steps)

@@ -1,6 +1,6 @@
 import TenonCore
 import TenonKV
-import TenonNodeBase
+import TenonPeerWire
 
 /// The work of a tablet's leader that ends transactions over tablets (Rule S10).
 ///
@@ -35,8 +35,6 @@ struct VoteExchange {
     private static let messagesPerRoundMax = 4_096
 
     private let tablet: TabletID
-    /// Whether all nodes know brief messages and collectors (Rule U1).
-    private var isBrief = false
     /// The open transactions, and the commits that another participant may lack.
     private var tallies = SlotTable<TransactionID, VoteTally>()
     private var early = EarlyVotes()
@@ -56,9 +54,8 @@ struct VoteExchange {
 
     /// Creates the exchange of a new leader, which asks all participants about `standing` events.
     /// Messages to its predecessor may be lost, and a recovery may have cut the collector's log.
-    init(tablet: TabletID, logic: LogicVersion, standing: [TransactionEvent] = [], now: Instant) {
+    init(tablet: TabletID, standing: [TransactionEvent] = [], now: Instant) {
         self.tablet = tablet
-        follow(logic)
         for event in standing {
             switch event {
             case .voted(let header, let vote): inherit(header, vote, isCommitted: false, now: now)
@@ -79,11 +76,6 @@ struct VoteExchange {
         let round = lastRound + VoteExchange.roundInterval
         guard tallies.isEmpty, steps.isEmpty else { return round }
         return settled.isEmpty ? nil : max(round, forgetAt)
-    }
-
-    /// Notes the logic version in force. Open transactions keep their routes.
-    mutating func follow(_ logic: LogicVersion) {
-        if logic >= .judging || isPlanted(.briefBeforeUpgrade) { isBrief = true }
     }
 
     // MARK: The own log
@@ -109,8 +101,8 @@ struct VoteExchange {
     private mutating func open(_ header: TransactionHeader, _ vote: Decision, now: Instant) {
         if !refusing.isEmpty { refusing[header.id] = nil }
         let slot = add(header, vote, route(of: header), now: now)
-        // From logic version 6 on, a leader keeps early votes. So no yes needs to be asked for.
-        send(.yes(vote), about: slot, to: tallies[slot].listeners, isBrief ? .objection : .answer)
+        // A leader keeps early votes. So no yes needs to be asked for.
+        send(.yes(vote), about: slot, to: tallies[slot].listeners, .objection)
         early.take(for: tallies[slot].name, now: now)?.forEach { vote in
             take(vote.standing, from: vote.voter, at: slot)
         }
@@ -133,7 +125,7 @@ struct VoteExchange {
     }
 
     private func route(of header: TransactionHeader) -> VoteTally.Route {
-        guard isBrief, let collector = header.collector else { return .direct }
+        guard let collector = header.collector else { return .direct }
         return collector == tablet ? .collecting : .through(.init(of: header) { $0 == collector })
     }
 
@@ -148,7 +140,6 @@ struct VoteExchange {
         var message = TransactionMessage(
             TransactionName(of: header), from: tablet, to: tablet, standing: .no, demand: .none,
             repetition: 0)
-        if !isBrief { message.header = header }
         receivers.forEachTablet(of: header) {
             message.to = $0
             messages.append(message)
@@ -237,7 +228,10 @@ struct VoteExchange {
     private mutating func refuse(_ question: TransactionMessage, now: Instant) {
         if isPlanted(.refusedInMemory) { return answer(question, .no) }
         // A `refuse` has no event if the session's time is still ahead. A later demand repeats it.
-        if now >= refusingUntil { (refusing, refusingUntil) = ([:], now + VoteExchange.patience) }
+        if now >= refusingUntil {
+            refusing = [:]
+            refusingUntil = now + VoteExchange.patience
+        }
         guard let header = question.header,
             refusing.updateValue(question.from, forKey: header.id) == nil
         else { return }
@@ -262,7 +256,7 @@ struct VoteExchange {
     {
         guard question.demand != .none else { return }
         var answer = question.answer(own)
-        if isBrief { answer.header = nil }
+        answer.header = nil
         messages.append(answer)
     }
 
@@ -275,7 +269,7 @@ struct VoteExchange {
             tallies[slot].name, from: tablet, to: tablet, standing: standing, demand: demand,
             repetition: repetition)
         let mayBeRefused = demand == .vote || repetition > 0 && !tallies[slot].isCommitted
-        if !isBrief || mayBeRefused { message.header = header }
+        if mayBeRefused { message.header = header }
         receivers.forEachTablet(of: header) {
             message.to = $0
             messages.append(message)
@@ -291,7 +285,8 @@ struct VoteExchange {
     /// - Complexity: O(unsettled transactions).
     mutating func runRound(now: Instant, lag: TimeSpan = .zero) {
         guard let nextRound, now >= nextRound else { return }
-        (lastRound, silent) = (now, [])
+        lastRound = now
+        silent = []
         var due: [(sentAt: Instant, slot: Int)] = []
         for slot in tallies.slots where !tallies[slot].isDecided {
             let tally = tallies[slot]

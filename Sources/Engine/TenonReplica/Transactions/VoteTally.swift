@@ -1,5 +1,5 @@
 import TenonCore
-import TenonNodeBase
+import TenonPeerWire
 
 /// A leader's knowledge of one transaction: the votes while it is open, and then the participants
 /// that have the commit (Rule S10).
@@ -43,9 +43,15 @@ struct VoteTally {
         _ header: TransactionHeader, at tablet: TabletID, _ own: Decision, _ route: Route,
         now: Instant
     ) {
-        (self.header, name, self.route) = (header, TransactionName(of: header), route)
+        self.header = header
+        name = TransactionName(of: header)
+        self.route = route
         others = ParticipantSet(of: header) { $0 != tablet }
-        (self.own, votes, missing, since, sentAt) = (own, own, others, now, now)
+        self.own = own
+        votes = own
+        missing = others
+        since = now
+        sentAt = now
     }
 
     var standing: TransactionMessage.Standing { isCommitted ? .committed(own) : .yes(own) }
@@ -76,8 +82,14 @@ struct VoteTally {
 
     /// Notes that this tablet's log has the commit.
     mutating func commit(_ decision: Decision, now: Instant) {
-        (own, isCommitted, missing) = (decision, true, others.subtracting(confirmed))
-        (isDecided, isDemanded, repetition, since, sentAt) = (false, false, 0, now, now)
+        own = decision
+        isCommitted = true
+        missing = others.subtracting(confirmed)
+        isDecided = false
+        isDemanded = false
+        repetition = 0
+        since = now
+        sentAt = now
     }
 
     /// Takes the statement of another participant. Returns the step that it decides.
@@ -146,8 +158,8 @@ struct ParticipantSet: OptionSet {
         let count = header.participants.count
         precondition(count <= UInt64.bitWidth, "a set of \(count) participants")
         rawValue = 0
-        for place in 0..<count where isMember(header.participants[place].tablet) {
-            rawValue |= 1 << place
+        for index in 0..<count where isMember(header.participants[index].tablet) {
+            rawValue |= 1 << index
         }
     }
 

@@ -27,7 +27,9 @@ struct WaitGraph<Write> {
         var sleepers: [Rank] = []
 
         init(_ write: Write, _ request: LockRequest, _ rank: Rank) {
-            (self.write, self.request, self.rank) = (write, request, rank)
+            self.write = write
+            self.request = request
+            self.rank = rank
         }
     }
 
@@ -36,7 +38,8 @@ struct WaitGraph<Write> {
         private(set) var waiters: [Waiter] = []
 
         func count(before rank: Rank) -> Int {
-            var (low, high) = (0, waiters.count)
+            var low = 0
+            var high = waiters.count
             while low < high {
                 let middle = (low + high) / 2
                 if waiters[middle].rank.precedes(rank) { low = middle + 1 } else { high = middle }
@@ -102,7 +105,9 @@ struct WaitGraph<Write> {
     mutating func release(
         claimingRanges: Bool, takesLocks: (Write) -> Bool, awaited: (Write) -> LockRequest?
     ) -> [Write] {
-        var (released, staying, earlier) = ([Write](), Heap<Rank>(), KeyClaims())
+        var released = [Write]()
+        var staying = Heap<Rank>()
+        var earlier = KeyClaims()
         while awake.count > 0 {
             guard let waiter = all.waiter(with: awake.removeFirst()) else { continue }
             visits += 1
@@ -121,7 +126,8 @@ struct WaitGraph<Write> {
             }
             if wanted == nil { released.append(take(waiter)) } else { staying.insert(waiter.rank) }
         }
-        (awake, claims) = (staying, isEmpty ? KeyClaims() : earlier)
+        awake = staying
+        claims = isEmpty ? KeyClaims() : earlier
         return released
     }
 
@@ -130,7 +136,10 @@ struct WaitGraph<Write> {
         guard !isEmpty else { return [] }
         // A removal from the end of a line moves no other write.
         let leaving = all.waiters.filter { isLeaving($0.write) }.reversed().map { take($0) }
-        if isEmpty { (awake, claims) = (Heap(), KeyClaims()) }
+        if isEmpty {
+            awake = Heap()
+            claims = KeyClaims()
+        }
         return leaving.reversed()
     }
 

@@ -17,10 +17,10 @@ struct BacklogMaps {
     /// Returns the guide for a scan. The scan owns its map until ``keep(_:now:)``.
     mutating func takeGuide(for interval: KeyInterval, after version: Timestamp) -> ChangeScan.Guide
     {
-        guard let place = kept.firstIndex(where: { $0.map.covers(interval, after: version) }) else {
+        guard let index = kept.firstIndex(where: { $0.map.covers(interval, after: version) }) else {
             return kept.count < BacklogMaps.countMax ? .drawsMap : .noMap
         }
-        return .follows(kept.remove(at: place).map)
+        return .follows(kept.remove(at: index).map)
     }
 
     mutating func keep(_ map: ChangeMap?, now: Instant) {

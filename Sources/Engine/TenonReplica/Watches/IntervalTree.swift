@@ -16,7 +16,9 @@ final class IntervalTree {
         private(set) var reach: Bytes?
 
         init(_ interval: KeyInterval, _ number: UInt64) {
-            (self.interval, self.number, reach) = (interval, number, interval.upper)
+            self.interval = interval
+            self.number = number
+            reach = interval.upper
         }
 
         private var tilt: Int { (left?.height ?? 0) - (right?.height ?? 0) }
@@ -47,7 +49,8 @@ final class IntervalTree {
         }
 
         private func measured() -> Branch {
-            (height, reach) = (1, interval.upper)
+            height = 1
+            reach = interval.upper
             if let left { include(left) }
             if let right { include(right) }
             return self

@@ -1,8 +1,8 @@
 import TenonCore
 import TenonKV
-import TenonNodeBase
-import TenonRequestGate
+import TenonNodeLoop
 import TenonStore
+import TenonWaiting
 import TenonWire
 
 /// Answers the requests of watches with the changes up to the closed version (Rule S11).
@@ -36,10 +36,11 @@ extension Tablet {
             : reads.watches.recent?.batch(in: interval, after: after, through: closed)
         guard let batch else { return reads.watches.behind.append(read) }
         guard batch.changes.isEmpty, !batch.isCut, request.mayWait else {
-            return answer(read.waiter, .changes(batch), into: &output)
+            var read = read
+            return answer(&read, with: .changes(batch), into: &output)
         }
         var waiting = read.advanced(to: batch.through)
-        waiting.waiter.leaveWindow()
+        output.replies.leaveWindow(&waiting.waiter)
         if closed < machine.lastVersion { return reads.awaitLocks(waiting) }
         reads.watches.waiting.add(waiting, for: interval)
     }
@@ -109,7 +110,7 @@ extension Tablet {
                 var catchUp = exchange(&reads.watches.catchUp, with: nil)
             else { return }
             guard catchUp.countMemory() else {
-                hold(catchUp.read)
+                hold(catchUp.read, into: &output)
                 continue
             }
             switch catchUp.scan.step(machine, blocks: catchUp.blocks) {
@@ -135,7 +136,7 @@ extension Tablet {
         while reads.watches.catchUp == nil, !reads.watches.behind.isEmpty {
             let read = reads.watches.takeNextBehind()
             guard case .watch(let request) = read.question else { continue }
-            guard read.deadline >= times.lastTurn, read.waiter.connection.isOpen else {
+            guard read.deadline >= times.lastTurn, read.waiter.client.isOpen else {
                 answer(read.waiter, .refusal(Tablet.readExpired), into: &output)
                 continue
             }
@@ -164,8 +165,8 @@ extension Tablet {
         }
         var read = read
         let result = Answer.changes(batch)
-        guard read.claimMemory(result.valueBytes) else { return hold(read) }
-        answer(read.waiter, result, into: &output)
+        guard read.claimMemory(result.valueBytes) else { return hold(read, into: &output) }
+        answer(&read, with: result, into: &output)
     }
 
     /// Continues the scan after a job has loaded its missing blocks.

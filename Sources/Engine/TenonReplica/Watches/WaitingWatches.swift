@@ -1,6 +1,6 @@
 import TenonCore
-import TenonNodeBase
-import TenonRequestGate
+import TenonNodeLoop
+import TenonWaiting
 import TenonWire
 
 /// The requests of watches that wait for a change in their range.

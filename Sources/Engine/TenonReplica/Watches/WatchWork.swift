@@ -1,8 +1,7 @@
 import TenonCore
 import TenonKV
-import TenonNodeBase
-import TenonRequestGate
 import TenonStore
+import TenonWaiting
 
 /// The watches that a replica serves (Rule S11).
 struct WatchWork {
@@ -74,7 +73,7 @@ extension WatchWork {
         if other == nil || served.count == Self.roundMax { served = [] }
         let next = other ?? 0
         let read = behind[next]
-        for place in (0..<next).reversed() { behind[place + 1] = behind[place] }
+        for index in (0..<next).reversed() { behind[index + 1] = behind[index] }
         _ = behind.removeFirst()
         served.append(read.waiter.principal)
         return read

@@ -1,6 +1,6 @@
 import TenonCore
 import TenonKV
-import TenonRequestGate
+import TenonWaiting
 import TenonWire
 
 /// The writes that a leader combines into its next log entry (Rule S6), and the keys that these

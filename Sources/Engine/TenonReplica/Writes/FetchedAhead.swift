@@ -1,7 +1,7 @@
 import TenonCore
 import TenonKV
-import TenonRequestGate
 import TenonStore
+import TenonWaiting
 
 /// The keys that entries will read when they are applied, and the facts about these keys.
 ///

@@ -1,9 +1,9 @@
-package import TenonCore
+import TenonCore
 import TenonKV
-import TenonNodeBase
+import TenonNodeSettings
 import TenonRaft
-import TenonRequestGate
 import TenonStore
+import TenonWaiting
 import TenonWire
 
 /// A client's write that has arrived and was checked.
@@ -63,17 +63,17 @@ struct HeldWrites {
 }
 
 extension Tablet {
-
     /// Lets writes pass the ``LineGate``, as far as the links to a quorum take their entries.
     ///
     /// - Parameters:
     ///   - bytesMax: the space if no link of a quorum sets a bound.
     ///   - freeBytes: the bytes of entries that the link to a node takes; nil for no bound.
-    package func releaseGatedWrites(
-        bytesMax: Int, now: Instant, into output: inout TabletOutput, freeBytes: (NodeID) -> Int?
+    func releaseGatedWrites(
+        bytesMax: @autoclosure () -> Int, now: Instant, into output: inout TabletOutput,
+        freeBytes: (NodeID) -> Int?
     ) {
         guard raft.role == .leader, pending.gate.wantsGrant(now: now) else { return }
-        let space = raft.spaceForCommit(freeBytes) ?? bytesMax
+        let space = raft.spaceForCommit(freeBytes) ?? bytesMax()
         let bytes = max(space, LineGate.floorBytes - raft.proposedBytes) - pending.draft.bytes
         pending.gate.grant(bytes, now: now)
         guard !pending.gate.isEmpty else { return }

@@ -1,6 +1,5 @@
 import TenonCore
-import TenonNodeBase
-import TenonRequestGate
+import TenonWaiting
 import TenonWire
 
 /// The writes of a tablet that wait until the links to a quorum take more entries (Rule Q5).
@@ -56,7 +55,7 @@ struct LineGate {
     }
 
     mutating func append(_ write: ArrivingWrite) {
-        let connection = write.waiter.connection.id
+        let connection = write.waiter.client.id
         if queues[connection] == nil { turns.append(connection) }
         queues[connection, default: FIFO()].append(write)
         bytes += write.command.count
@@ -69,13 +68,15 @@ struct LineGate {
         guard now >= grantEnd else { return false }
         guard credit > creditMin else { return true }
         let excess = max(0, credit - Self.floorBytes)
-        (credit, creditMin) = (credit - excess, creditMin - excess)
+        credit = credit - excess
+        creditMin = creditMin - excess
         return false
     }
 
     /// Sets the bytes that may continue. The last write may exceed them.
     mutating func grant(_ count: Int, now: Instant) {
-        (credit, grantEnd) = (count, now + Self.grantSpan)
+        credit = count
+        grantEnd = now + Self.grantSpan
         creditMin = count - Self.turnBytes
         if count > 0 { passBytes = Self.passBytesMax }
     }
@@ -86,10 +87,13 @@ struct LineGate {
             let write = queues[connection]?.removeFirst()
         else { return nil }
         let count = write.command.count
-        (bytes, credit, servedBytes) = (bytes - count, credit - count, servedBytes + count)
+        bytes = bytes - count
+        credit = credit - count
+        servedBytes = servedBytes + count
         let isDone = queues[connection]?.isEmpty == true
         if isDone || servedBytes >= Self.turnBytes {
-            (_, servedBytes) = (turns.removeFirst(), 0)
+            _ = turns.removeFirst()
+            servedBytes = 0
             if isDone { queues[connection] = nil } else { turns.append(connection) }
         }
         return write

@@ -1,6 +1,5 @@
 import TenonCore
-import TenonNodeBase
-import TenonRequestGate
+import TenonWaiting
 
 /// A proposed entry, with its waiting clients in the order of the commands.
 struct Proposal {
@@ -41,14 +40,14 @@ struct ProposalQueue {
 
     /// Notes the time of the proposals that have become durable or committed.
     mutating func note(durable: LogIndex, commit: LogIndex, now: Instant) {
-        for place in 0..<proposals.count {
-            let index = proposals[place].index
+        for position in 0..<proposals.count {
+            let index = proposals[position].index
             guard index <= max(durable, commit) else { return }
-            if index <= durable, proposals[place].times.durableAt == nil {
-                proposals[place].times.durableAt = now
+            if index <= durable, proposals[position].times.durableAt == nil {
+                proposals[position].times.durableAt = now
             }
-            if index <= commit, proposals[place].times.committedAt == nil {
-                proposals[place].times.committedAt = now
+            if index <= commit, proposals[position].times.committedAt == nil {
+                proposals[position].times.committedAt = now
             }
         }
     }

@@ -21,7 +21,11 @@ struct SessionShares {
     /// Notes an applied write to a crowded table.
     mutating func applied(_ command: Bytes, of name: String, _ machine: StateMachine, now: Instant)
     {
-        if now >= periodEnd { (periodEnd, clients, principals) = (now + Self.period, [:], [:]) }
+        if now >= periodEnd {
+            periodEnd = now + Self.period
+            clients = [:]
+            principals = [:]
+        }
         writers.note(name, now: now)
         var reader = ByteReader(command)
         guard writers.hasRival(of: name, within: Self.presence, now: now),

@@ -1,9 +1,9 @@
 import TenonCore
 import TenonKV
-import TenonNodeBase
+import TenonNodeLoop
 import TenonRaft
-import TenonRequestGate
 import TenonStore
+import TenonWaiting
 import TenonWire
 
 /// Loads blocks before they are needed (Rule S9): on the leader before a write is proposed, and on

@@ -1,9 +1,10 @@
 package import TenonCore
 package import TenonKV
-import TenonNodeBase
+import TenonNodeSettings
+import TenonPeerWire
 import TenonRaft
-package import TenonRequestGate
 import TenonStore
+package import TenonWaiting
 package import TenonWire
 
 /// The way of a client's write through its leader. Each stage is named for what the write waits
@@ -43,7 +44,7 @@ extension Tablet {
 
     /// Passes a write on, or lets it wait or refuses it while the links are full (Rule Q5).
     func awaitLinks(_ write: ArrivingWrite, now: Instant, into output: inout TabletOutput) {
-        let connection = write.waiter.connection.id
+        let connection = write.waiter.client.id
         guard !pending.gate.admits(write.command.count, of: connection, now: now),
             servesAsLeader, !record.keyspace.isSystem,
             !isPlanted(.writesIgnoreLines), !isPlanted(.flowControlOff)
@@ -160,7 +161,7 @@ extension Tablet {
     /// Adds the puts of a batch to the next entry. ``makeRoom(for:)`` has accepted them.
     package func submit(_ batch: RequestBatch, for waiter: RequestWaiter, now: Instant) {
         let bytes = batch.members.payloadBytes
-        let hasPassed = pending.gate.admits(bytes, of: waiter.connection.id, now: now)
+        let hasPassed = pending.gate.admits(bytes, of: waiter.client.id, now: now)
         precondition(hasPassed, "\(bytes) B of puts pass the closed gate of tablet \(id)")
         store.noteWrite(bytes: bytes)
         pending.draft.append(batch, for: waiter, checkedFor: generation)

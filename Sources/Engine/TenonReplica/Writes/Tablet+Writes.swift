@@ -1,14 +1,13 @@
 package import TenonCore
 package import TenonDirectory
 import TenonKV
-import TenonNodeBase
+import TenonNodeSettings
 import TenonRaft
-import TenonRequestGate
+import TenonWaiting
 import TenonWire
 
 /// The refusals of a replica, and the proposal of its entries.
 extension Tablet {
-
     static let overloaded = Refusal(
         .overloaded, "the tablet's queue is full", retryAfterMilliseconds: 20)
 
@@ -46,9 +45,9 @@ extension Tablet {
         }
     }
 
-    /// The logic version of new entries. An applied entry proves that its version is in force, even
-    /// if this node's copy of the directory is older (Rule U1).
-    package var proposalLogic: LogicVersion { max(settings.logicVersion, machine.logic) }
+    /// The cluster version of new entries. An applied entry proves that its version is in force,
+    /// even if this node's copy of the directory is older (Rule U1).
+    var proposalVersion: ClusterVersion { max(settings.clusterVersion, machine.logic) }
 
     /// Proposes the collected writes as one entry (Rule S6), with versions from the agreed clock.
     /// Keeps the writes if the leader cannot propose yet.
@@ -68,7 +67,7 @@ extension Tablet {
             return
         }
         var content = pending.draft.take(term: raft.term)
-        content.commands.logicVersion = proposalLogic
+        content.commands.clusterVersion = proposalVersion
         let before = clock
         let base = clock.reserve(content.commands.count, at: time)
         let payload = content.commands.finish(base: base)
@@ -141,12 +140,12 @@ extension Tablet {
 
     /// Does the same for commands that are encoded already.
     func proposeUpkeep(encoded commands: [Bytes], above version: Timestamp) -> LogIndex? {
-        var batch = CommandBatchBuilder(logicVersion: proposalLogic)
+        var batch = CommandBatchBuilder(clusterVersion: proposalVersion)
         for command in commands { batch.append(command) }
         return proposeUpkeep(batch: batch, above: version)
     }
 
-    /// Does the same for a batch with the version ``proposalLogic``.
+    /// Does the same for a batch with the version ``proposalVersion``.
     func proposeUpkeep(batch: consuming CommandBatchBuilder, above version: Timestamp) -> LogIndex?
     {
         guard servesAsLeader, let agreed = times.agreed else { return nil }

@@ -1,6 +1,7 @@
 package import TenonCore
 package import TenonKV
-package import TenonNodeBase
+package import TenonNodeLoop
+package import TenonWaiting
 package import TenonWire
 
 /// The check of each request against the access rules, before any other work.
@@ -21,7 +22,10 @@ package final class AccessCheck {
     ///
     /// - Parameter scanNote: the last note of ``ScanBudgets`` in the log.
     package init(_ loop: NodeLoop, copy: RulesCopy, scanNote: Bytes) {
-        (self.loop, cluster, clock, self.copy) = (loop, loop.cluster, loop.clock, copy)
+        self.loop = loop
+        cluster = loop.cluster
+        clock = loop.clock
+        self.copy = copy
         scans = ScanBudgets(note: scanNote)
         audit = AuditQueue(of: loop.id, loop.configuration)
     }
@@ -39,7 +43,8 @@ package final class AccessCheck {
     )
         throws(Refusal)
     {
-        let (caller, keyspace) = (waiter.connection.caller, request.header.keyspace)
+        let caller = waiter.client.caller
+        let keyspace = request.header.keyspace
         try refresh(caller)
         waiter.rulesVersion = copy.rules.version
         guard request.body.isForData else {
@@ -98,7 +103,7 @@ package final class AccessCheck {
         guard let client, !client.isDismissed else {
             throw Refusal(.unavailable, "the connection is closing")
         }
-        guard client.takesAnswers else { throw Refusal.answersUnread }
+        guard client.account.takesAnswers else { throw Refusal.answersUnread }
         try refresh(client.caller)
         try requirePermission(request, nil, client.caller)
         guard request.body.isAlwaysAudited else { return nil }
@@ -113,7 +118,7 @@ package final class AccessCheck {
             let operation = try? request.body.decodedOperation()
         else { return }
         waiter.followUp = FollowUp(
-            event(for: request, operation, by: waiter.connection.caller), in: audit)
+            event(for: request, operation, by: waiter.client.caller), in: audit)
     }
 
     /// Adds the terms of a keyspace's holds and retention to a checked command.
@@ -153,7 +158,9 @@ package final class AccessCheck {
     private func requireApproval(
         of kind: GuardedAction.Kind, _ request: Request, _ operation: Operation?, _ caller: Caller
     ) throws(Refusal) {
-        let (all, id, actor) = (rules.safeguards, request.header.keyspace, caller.credential)
+        let all = rules.safeguards
+        let id = request.header.keyspace
+        let actor = caller.credential
         if case .backup = request.body, all.admitsAgent(actor) { return }
         if all.permits(kind, in: id, by: actor, at: nil) { return }
         guard let time = clock.runningTime else { throw Refusal.rulesOutdated }
@@ -176,7 +183,8 @@ package final class AccessCheck {
         {
             loop.counters.requestsDenied += 1
             var event = event("keyspace use", by: caller, detail: name)
-            (event.outcome, event.keyspace) = (.denied, id)
+            event.outcome = .denied
+            event.keyspace = id
             audit.appendUntrusted(event)
         }
         return Refusal(.denied, HiddenKeyspace.denial(of: name))
@@ -313,17 +321,6 @@ package final class AccessCheck {
 }
 
 extension RequestBody {
-    /// Whether the request reads or writes keys.
-    package var isForData: Bool {
-        switch self {
-        case .write, .get, .lifetime, .getMany, .scan, .cut, .watch, .backup: true
-        case .describe, .status, .transferLeadership, .contentDigest, .compact, .direct,
-            .injectFault,
-            .clearFaults, .acceptClock, .accessReport, .keys, .security, .monitor:
-            false
-        }
-    }
-
     /// Returns the operation of a write; nil for any other request.
     fileprivate func decodedOperation() throws(Refusal) -> Operation? {
         guard case .write(let command) = self else { return nil }
@@ -344,11 +341,6 @@ extension Operation {
 }
 
 extension Refusal {
-    /// The refusal of a request that newer rules must decide. The request has not run.
-    package static let rulesOutdated = Refusal(
-        .unavailable, "this node waits for newer access rules: try again",
-        retryAfterMilliseconds: 20)
-
     /// The refusal of a client that must read its answers first.
     package static let answersUnread = Refusal(
         .overloaded, "this connection has too many unread answers: read them first",

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonWaiting
 import TenonWire
 
 /// The right that each request needs. Everything that this file does not allow is denied.

@@ -1,5 +1,6 @@
 package import TenonCore
-package import TenonNodeBase
+import TenonDataDirectory
+package import TenonPeerWire
 package import TenonWire
 
 /// A node's copy of the access rules, and the versions that other nodes have (Rule P1).
@@ -132,7 +133,8 @@ package struct RulesCopy {
         guard isKnown, saved != rules.version || isRewriteDue, saving == nil, now >= nextSave else {
             return nil
         }
-        (saving, isRewriteDue) = (rules.version, false)
+        saving = rules.version
+        isRewriteDue = false
         return rules
     }
 
@@ -151,7 +153,7 @@ package struct RulesCopy {
 }
 
 extension AccessRules {
-    /// Returns the rules in a data folder, or their stand-in if it has no whole copy. Blocks.
+    /// Returns the rules in a data directory, or their stand-in if it has no whole copy. Blocks.
     package static func saved(
         in folder: String, _ fileSystem: any FileSystem, masterKey: (any KeyProvider)? = nil
     ) throws -> AccessRules {

@@ -71,7 +71,8 @@ package final class ScanBudgets {
     ///
     /// Layout, for each principal: name · end 8 · items 8.
     package func takeNote(at time: WallTime, now: Instant) -> Bytes {
-        (lastNote, nextNote) = (now, .distantFuture)
+        lastNote = now
+        nextNote = .distantFuture
         var writer = ByteWriter()
         let ranked = hours.sorted { ($0.value.used, $0.key) > ($1.value.used, $1.key) }
         for (name, hour) in ranked where now < hour.end && writer.count < Self.noteBytesMax {

@@ -1,5 +1,5 @@
 import TenonCore
-import TenonNodeBase
+import TenonWaiting
 
 /// Decides whether a request starts, waits or is refused (Rules Q1 and Q2).
 ///

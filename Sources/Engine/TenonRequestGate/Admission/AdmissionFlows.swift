@@ -1,23 +1,5 @@
 import TenonCore
-import TenonNodeBase
-
-/// The place of a running request in the ``AdmissionWindow``.
-package struct AdmissionTicket {
-    /// The largest cost of a request, so that several large requests fit into every window.
-    static let costMax = 128
-
-    fileprivate var flow: UInt16 = 0
-    fileprivate var period: UInt16 = 0
-    /// 0 for a request without a place.
-    fileprivate(set) var cost: UInt8 = 0
-
-    var isHeld: Bool { cost > 0 }
-
-    /// Returns a ticket for a part of the cost, which can end without the rest.
-    func part(cost: Int) -> AdmissionTicket {
-        AdmissionTicket(flow: flow, period: period, cost: min(self.cost, UInt8(cost)))
-    }
-}
+import TenonWaiting
 
 /// The state that the flows of one keyspace share.
 final class Tenant {

@@ -26,7 +26,8 @@ struct AdmissionWindow {
         let span = span + lag
         let elapsed = max(1, now.since(measuredAt).wholeMilliseconds)
         size = max(sizeMin, (3 * size + served * span.wholeMilliseconds / elapsed) / 4)
-        (served, measuredAt) = (0, now)
+        served = 0
+        measuredAt = now
     }
 }
 
@@ -54,7 +55,8 @@ struct DrainMeter {
         nanoseconds += min(now.since(countedUntil), Self.memory).nanoseconds
         countedUntil = now
         if nanoseconds > 4 * Self.spanMin.nanoseconds {
-            (cost, nanoseconds) = ((cost + 1) / 2, nanoseconds / 2)
+            cost = (cost + 1) / 2
+            nanoseconds = nanoseconds / 2
         }
     }
 

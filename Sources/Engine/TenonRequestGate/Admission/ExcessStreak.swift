@@ -21,7 +21,8 @@ struct ExcessStreak {
     /// Notes that the last request cannot start.
     mutating func noteExcess(now: Instant) {
         if arrivals > 1 || start == nil || now.since(last) >= Self.lengthMin { start = now }
-        (arrivals, last) = (0, now)
+        arrivals = 0
+        last = now
     }
 
     /// Returns the pause after a refusal; nil for none.

@@ -1,5 +1,5 @@
 import TenonCore
-import TenonNodeBase
+import TenonPeerWire
 package import TenonWire
 
 /// The quotas of all keyspaces, and their use in the whole cluster (Rules Q2 and Q3).
@@ -51,10 +51,15 @@ package struct QuotaLedger {
 
     /// Takes up a new copy of the directory.
     mutating func adopt(_ directory: Directory) {
-        let (oldAccounts, oldEntries) = (accounts, entries)
-        (accounts, entries, rated, sized) = ([:], [:], [], [])
+        let oldAccounts = accounts
+        let oldEntries = entries
+        accounts = [:]
+        entries = [:]
+        rated = []
+        sized = []
         for keyspace in directory.keyspaces where keyspace.quota.hasLimit {
-            let (quota, old) = (keyspace.quota, oldAccounts[keyspace.id])
+            let quota = keyspace.quota
+            let old = oldAccounts[keyspace.id]
             let kept = old?.quota.rateMax == quota.rateMax ? old?.rate : nil
             let rate = kept ?? quota.rateMax.map { RateShare(requestsPerSecond: $0) }
             accounts[keyspace.id] = Account(name: keyspace.name, quota: quota, rate: rate)

@@ -20,9 +20,11 @@ struct RateShare {
 
     /// This node's time between two requests.
     var interval: TimeSpan {
-        var (left, sharers) = (total, UInt64(others.count + 1))
+        var left = total
+        var sharers = UInt64(others.count + 1)
         for demand in others.map(\.rate).sorted() where demand < left / sharers {
-            (left, sharers) = (left - demand, sharers - 1)
+            left = left - demand
+            sharers = sharers - 1
         }
         return TimeSpan(nanoseconds: Self.unit.nanoseconds * sharers / left)
     }

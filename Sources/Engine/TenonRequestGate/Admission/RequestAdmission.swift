@@ -1,18 +1,15 @@
 package import TenonCore
-package import TenonNodeBase
+package import TenonPeerWire
+package import TenonWaiting
 package import TenonWire
 
 /// Applies the queues and the quotas of a node to the requests of clients (Rules Q1 to Q3).
-///
-/// This type is a class, because each connection frees the places of the requests that it answers.
+
 package final class RequestAdmission {
     typealias Excess = Admission<QueuedRequest>.Excess
 
     /// The cost of the running requests from which snapshots yield.
     private static let busyCost = 64
-
-    /// The tenant of backups, and of watches that are up to date. It has a share, but no rate.
-    package static let streams = KeyspaceID.directory
 
     private var surveys = SurveyBudgets()
     private var queues: Admission<QueuedRequest>
@@ -54,7 +51,7 @@ package final class RequestAdmission {
         guard !waiter.ticket.isHeld, !keyspace.isSystem, let cost = request.body.admissionCost,
             !isPlanted(.admissionOff)
         else { return true }
-        let flow = flow(of: waiter.connection, in: tenant, isWrite: waiter.kind.isWrite)
+        let flow = flow(of: waiter.client, in: tenant, isWrite: waiter.kind.isWrite)
         guard let ticket = queues.start(cost, in: flow, now: now) else { return false }
         waiter.ticket = ticket
         return true
@@ -62,7 +59,7 @@ package final class RequestAdmission {
 
     /// Starts all requests of a batch; nil if they must take their turns one by one.
     package func start(_ batch: RequestBatch, of client: ClientConnection) -> AdmissionTicket? {
-        let flow = flow(of: client, in: batch.header.keyspace, isWrite: batch.kind == .puts)
+        let flow = flow(of: client.account, in: batch.header.keyspace, isWrite: batch.kind == .puts)
         return queues.start(together: batch.members.count, in: flow)
     }
 
@@ -71,13 +68,13 @@ package final class RequestAdmission {
         -> Excess?
     {
         let header = request.header
-        let flow = flow(of: waiter.connection, in: tenant, isWrite: waiter.kind.isWrite)
+        let flow = flow(of: waiter.client, in: tenant, isWrite: waiter.kind.isWrite)
         return queues.enqueue(
             QueuedRequest(request: request, waiter: waiter), cost: request.body.admissionCost ?? 1,
             in: flow, timeout: .milliseconds(Int(header.timeoutMilliseconds)), now: now)
     }
 
-    private func flow(of client: ClientConnection, in keyspace: KeyspaceID, isWrite: Bool) -> Int {
+    private func flow(of client: ClientAccount, in keyspace: KeyspaceID, isWrite: Bool) -> Int {
         queues.flow(of: client.caller.principal.name, on: client.id, in: keyspace, isWrite: isWrite)
     }
 
@@ -163,10 +160,10 @@ package final class RequestAdmission {
     package func report(to metrics: inout NodeMetrics) {
         metrics.admissionWindow = queues.windowSize
         metrics.admissionRunning = queues.runningCost
-        for place in metrics.keyspaces.indices {
-            guard let id = metrics.keyspaces[place].id else { continue }
-            metrics.keyspaces[place].queued = queues.waitingCount(in: id)
-            metrics.keyspaces[place].quotaBytes = quotas.bytes(of: id)
+        for index in metrics.keyspaces.indices {
+            guard let id = metrics.keyspaces[index].id else { continue }
+            metrics.keyspaces[index].queued = queues.waitingCount(in: id)
+            metrics.keyspaces[index].quotaBytes = quotas.bytes(of: id)
         }
     }
 }
@@ -181,7 +178,7 @@ package struct QueuedRequest {
     mutating func begin(with ticket: AdmissionTicket, now: Instant) -> Bool {
         waiter.ticket = ticket
         let waited = UInt32(clamping: now.since(waiter.arrivedAt).wholeMilliseconds)
-        guard waited < request.header.timeoutMilliseconds, waiter.connection.isOpen else {
+        guard waited < request.header.timeoutMilliseconds, waiter.client.isOpen else {
             return false
         }
         request.header.timeoutMilliseconds -= waited

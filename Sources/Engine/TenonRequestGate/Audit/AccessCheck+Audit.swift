@@ -1,5 +1,7 @@
 package import TenonCore
-import TenonNodeBase
+import TenonNodeLoop
+import TenonNodeSettings
+package import TenonWaiting
 package import TenonWire
 
 /// The events of the audit log. The node decides about them, and the server signs and writes them.
@@ -64,7 +66,8 @@ extension AccessCheck {
     /// Returns an event of a caller, at the present time.
     func event(_ verb: String, by caller: Caller, detail: String = "") -> AuditEvent {
         // The gateway records the address of its own client, in the event `login`.
-        let (holder, address) = (caller.credential.holder, caller.credential.address)
+        let holder = caller.credential.holder
+        let address = caller.credential.address
         let source = holder.isNode && caller.node == nil ? "HTTP at \(holder)" : address
         return AuditEvent(
             verb, by: caller.principal.name, from: source, at: clock.eventTime,

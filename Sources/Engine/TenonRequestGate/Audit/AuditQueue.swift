@@ -1,5 +1,6 @@
 import TenonCore
-import TenonNodeBase
+import TenonNodeSettings
+import TenonWaiting
 package import TenonWire
 
 /// The events of a node that the audit log does not have yet.
@@ -103,7 +104,9 @@ package final class AuditQueue {
             lostCount += 1
             // The event of the gap names nobody, so a short event shows who has acted.
             var summary = event
-            (summary.keys, summary.number, summary.detail) = ([], 0, "details lost")
+            summary.keys = []
+            summary.number = 0
+            summary.detail = "details lost"
             summary.evidence = nil
             _ = merge(summary)
             return nil
@@ -126,7 +129,8 @@ package final class AuditQueue {
     /// Adds an event to ``untrusted``. Returns false if there is no space.
     private func merge(_ event: AuditEvent) -> Bool {
         var key = event
-        (key.time, key.repeats) = (.never, 0)
+        key.time = .never
+        key.repeats = 0
         if let index = untrustedIndexes[key] {
             untrusted[index].repeats = UInt32(
                 clamping: UInt64(untrusted[index].repeats) + UInt64(event.repeats))
@@ -183,14 +187,20 @@ package final class AuditQueue {
     }
 
     private func takeUntrusted(now: Instant) -> [AuditEvent] {
-        defer { (untrusted, untrustedIndexes, untrustedBytes, lastUntrustedAt) = ([], [:], 0, now) }
+        defer {
+            untrusted = []
+            untrustedIndexes = [:]
+            untrustedBytes = 0
+            lastUntrustedAt = now
+        }
         return untrusted
     }
 
     private func takeGap(at time: WallTime) -> [AuditEvent] {
         guard lostCount > lostCountRecorded else { return [] }
         var gap = AuditEvent(AuditEvent.gapVerb, by: "\(Holder.node(node))", at: time)
-        (gap.outcome, gap.number) = (.failed, lostCount - lostCountRecorded)
+        gap.outcome = .failed
+        gap.number = lostCount - lostCountRecorded
         lostCountRecorded = lostCount
         return [gap]
     }
@@ -200,7 +210,8 @@ package final class AuditQueue {
         guard let position = batchPosition else {
             preconditionFailure("a batch after position \(recordedPosition) was recorded twice")
         }
-        (recordedPosition, batchPosition) = (position, nil)
+        recordedPosition = position
+        batchPosition = nil
     }
 
     // MARK: Answers of strict keyspaces

@@ -1,9 +1,22 @@
-package import TenonCore
+import TenonCore
 import TenonWire
 
 /// The words with which the audit log describes a request. The verbs are those of the commands, and
 /// the details contain no keys.
 extension RequestBody {
+    /// The keys of a read. A scan names its first key.
+    var auditKeys: [Bytes] {
+        switch self {
+        case .get(let key, _, _), .lifetime(let key, _): [key]
+        case .getMany(let keys, _, _): keys
+        case .scan(let scan): [scan.from]
+        case .cut(let cut): cut.keys + cut.ranges.map(\.lower)
+        case .watch(let watch): [watch.from]
+        case .backup(let backup): [backup.keys.lower]
+        default: []
+        }
+    }
+
     /// Whether the request changes a node or reveals a secret, and is not an order. The event of an
     /// order is part of its transaction.
     var isAlwaysAudited: Bool {
@@ -51,19 +64,6 @@ extension RequestBody {
         case .security(.digest): ("audit list", "by key")
         }
     }
-
-    /// The keys of a read. A scan names its first key.
-    var auditKeys: [Bytes] {
-        switch self {
-        case .get(let key, _, _), .lifetime(let key, _): [key]
-        case .getMany(let keys, _, _): keys
-        case .scan(let scan): [scan.from]
-        case .cut(let cut): cut.keys + cut.ranges.map(\.lower)
-        case .watch(let watch): [watch.from]
-        case .backup(let backup): [backup.keys.lower]
-        default: []
-        }
-    }
 }
 
 extension Operation {
@@ -81,14 +81,6 @@ extension Operation {
     }
 
     var auditDetail: String { steps?.deletesRange == true ? "with delete range" : "" }
-
-    /// The keys of a write. A range names its first key.
-    package var auditKeys: [Bytes] {
-        if case .deleteRange(let from, _) = self { return [from] }
-        guard let steps else { return key.map { [$0] } ?? [] }
-        return steps.conditions.map(\.key) + steps.scanned.map(\.lower)
-            + (steps.then + steps.else).flatMap(\.auditKeys)
-    }
 }
 
 extension DirectoryOrder {

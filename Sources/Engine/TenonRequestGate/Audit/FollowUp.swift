@@ -1,4 +1,5 @@
 package import TenonCore
+import TenonWaiting
 package import TenonWire
 
 /// The work that the answer to a request causes: an event for the audit log, and the end of a
@@ -54,8 +55,8 @@ package final class FollowUp {
         guard let position else { return .refusal(AuditQueue.notRecorded) }
         var held = waiter
         held.followUp = nil
-        if held.connection.isOpen {
-            held.connection.countLoading(upTo: answer.valueBytes, for: &held)
+        if held.client.isOpen {
+            held.client.countLoading(upTo: answer.valueBytes, for: &held)
         }
         queue.hold(answer, to: held, for: position, until: deadline)
         return nil
@@ -104,16 +105,12 @@ extension Answer {
         default: 0
         }
     }
+}
 
-    /// Bytes of the keys and values in the answer.
-    package var valueBytes: Int {
-        switch self {
-        case .value(let value, _): value?.bytes.count ?? 0
-        case .values(let values, _): values.reduce(0) { $0 + ($1?.bytes.count ?? 0) }
-        case .page(let items, _, _): items.reduce(0) { $0 + $1.key.count + $1.value.bytes.count }
-        case .changes(let batch): batch.changes.reduce(0) { $0 + $1.byteCount }
-        case .document(let bytes): bytes.count
-        default: outcomeValueBytes
-        }
+extension RequestWaiter {
+    /// The work that the answer causes for the audit log or a scan limit; nil for none.
+    package var followUp: FollowUp? {
+        get { attachment as? FollowUp }
+        set { attachment = newValue }
     }
 }

@@ -154,7 +154,7 @@ private struct BlockRing {
     ///
     /// - Complexity: O(n).
     func checkInvariants() {
-        #if INVARIANT_CHECKS || DEBUG
+        #if INVARIANT_CHECKS
             var counted = 0
             var length = 0
             var slot = slots[0].next

@@ -16,13 +16,13 @@ struct JobContext: Sendable {
     let floor: Timestamp
     /// The range of user keys that belong to the tablet; nil if all keys do.
     let userRange: UserKeyRange?
-    /// The logic version that limits the formats of new tables.
-    let logic: LogicVersion
+    /// The cluster version that limits the formats of new tables.
+    let logic: ClusterVersion
 
     init(
         folder: StoreFolder, configuration: StoreConfiguration, manifest: Manifest,
         levels: Levels, firstTable: TableNumber, floor: Timestamp,
-        userRange: UserKeyRange?, logic: LogicVersion
+        userRange: UserKeyRange?, logic: ClusterVersion
     ) {
         self.folder = folder
         self.configuration = configuration

@@ -26,7 +26,7 @@ final class MergeInput {
         }
         if let memtable = plan.memtable {
             deletions +=
-                memtable.logic >= .aging
+                memtable.logic >= .ttlRows
                 ? memtable.tombstones.deletions : memtable.deletionsWithGaps
         }
         filter = HistoryFilter(

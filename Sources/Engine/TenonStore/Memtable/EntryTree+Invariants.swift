@@ -6,7 +6,7 @@ extension EntryTree {
     ///
     /// - Complexity: O(n log n).
     func checkInvariants(entryCount expected: Int) {
-        #if INVARIANT_CHECKS || DEBUG
+        #if INVARIANT_CHECKS
             var node = root
             for _ in 0..<depth { node = child(of: node, 0) }
             var (before, lastEntry, found) = (0, 0, 0)
@@ -27,7 +27,7 @@ extension EntryTree {
         #endif
     }
 
-    #if INVARIANT_CHECKS || DEBUG
+    #if INVARIANT_CHECKS
         private func checkEntry(at place: Place, after last: Int) {
             let probe = entries.probe(entry(at: place))
             precondition(

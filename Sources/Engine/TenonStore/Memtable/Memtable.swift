@@ -22,8 +22,8 @@ final class Memtable: @unchecked Sendable {
     private(set) var isFrozen = false
     /// Number of entries that are tombstones.
     private(set) var tombstoneCount = 0
-    /// The newest logic version of the range deletions. It decides the format of their table.
-    private(set) var logic = LogicVersion.first
+    /// The newest cluster version of the range deletions. It decides the format of their table.
+    private(set) var logic = ClusterVersion.first
     private(set) var sampler: WriteSampler
 
     /// The approximate memory of an entry beside its key and value, in bytes.
@@ -70,7 +70,7 @@ final class Memtable: @unchecked Sendable {
 
     /// Deletes all versions below `version` in the range.
     func insertTombstone(
-        from lower: [UInt8], to upper: [UInt8], at version: Timestamp, logic: LogicVersion,
+        from lower: [UInt8], to upper: [UInt8], at version: Timestamp, logic: ClusterVersion,
         isLate: Bool = false
     ) {
         beginWrite(at: isLate ? max(version, lastVersion) : version)
@@ -87,7 +87,7 @@ final class Memtable: @unchecked Sendable {
         precondition(!isFrozen, "\(deletions.count) range deletions for a frozen memtable")
         tombstones = RangeTombstones(tombstones.deletions + deletions)
         lastVersion = max(lastVersion, tombstones.newestVersion)
-        logic = max(logic, .aging)
+        logic = max(logic, .ttlRows)
     }
 
     private func beginWrite(at version: Timestamp) {

@@ -150,7 +150,7 @@ struct VersionChains: ~Copyable {
     ///
     /// - Complexity: O(n log n).
     func checkInvariants() {
-        #if INVARIANT_CHECKS || DEBUG
+        #if INVARIANT_CHECKS
             tree.checkInvariants(entryCount: counts.anchors)
             let start = unsafe EntryProbe(UnsafeRawBufferPointer(start: nil, count: 0), .newest)
             var (next, last, found) = (first(atOrAfter: start), 0, 0)

@@ -10,7 +10,7 @@ enum TableFormat: UInt16, Sendable {
     ///     4       number of versions
     ///     8       each version, newest first
     case fragments = 1
-    /// A list, from logic version 4 on. Little-endian:
+    /// A list, from cluster version 4 on. Little-endian:
     ///
     ///     4       number of deletions; for each deletion:
     ///     8       version
@@ -18,7 +18,7 @@ enum TableFormat: UInt16, Sendable {
     ///     4 + …   lower prefixed key
     ///     4 + …   upper prefixed key; empty for an open end
     case deletions = 2
-    /// The same list in a paged table (``TableIndex``), from logic version 6 on.
+    /// The same list in a paged table (``TableIndex``), from cluster version 6 on.
     case paged = 3
 
     /// The oldest format that can hold `deletions` (Rule U1).

@@ -37,8 +37,8 @@ package final class Store {
     /// The range of user keys that belong to the tablet; nil if all keys do. Tables may still
     /// contain other keys after a split. No read asks for these keys, and merges drop them.
     var userRange: UserKeyRange?
-    /// The logic version in force, which limits the formats of new tables (Rule U1).
-    package var logic = LogicVersion.first
+    /// The cluster version in force, which limits the formats of new tables (Rule U1).
+    package var logic = ClusterVersion.first
 
     /// Increases whenever a job changes the tables.
     package internal(set) var contentGeneration: UInt64 = 0
@@ -140,11 +140,11 @@ package final class Store {
     /// writes, which stay visible. The memtable must not be frozen in between.
     ///
     /// - Parameters:
-    ///   - logic: the logic version of the command, which limits the formats (Rule U1).
+    ///   - logic: the cluster version of the command, which limits the formats (Rule U1).
     ///   - isLate: whether keys outside the range may have newer versions already.
     package func deleteRange(
         from lower: StoreKey, to upper: StoreKey, at version: Timestamp,
-        logic: LogicVersion = .newest, isLate: Bool = false
+        logic: ClusterVersion = .newest, isLate: Bool = false
     ) {
         memtable.insertTombstone(
             from: lower.prefixed, to: upper.prefixed, at: version, logic: logic, isLate: isLate)

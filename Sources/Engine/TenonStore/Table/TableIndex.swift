@@ -4,7 +4,7 @@ internal import TenonCore
 ///
 /// The data blocks of a *paged* table form *sections*. Each section has two *pages* in the file: a
 /// ``BloomFilter`` and a ``BlockIndex``. Pages pass through the block cache, like data blocks.
-/// Small tables, and tables from before logic version 6, are *resident*: they have a single
+/// Small tables, and tables from before cluster version 6, are *resident*: they have a single
 /// section, whose index and filter stay in memory.
 ///
 /// Layout of the index block of a paged table, little-endian:

@@ -10,7 +10,7 @@ struct TableWriter {
     private let number: TableNumber
     private let cell: UInt16
     private let blockBytes: Int
-    private let logic: LogicVersion
+    private let logic: ClusterVersion
 
     private var block = BlockBuilder()
     private var index: IndexBuilder
@@ -33,7 +33,7 @@ struct TableWriter {
     /// - Throws: `noSpace`, `file`, `key`.
     init(
         _ number: TableNumber, in folder: StoreFolder, configuration: StoreConfiguration,
-        logic: LogicVersion
+        logic: ClusterVersion
     ) throws(StoreError) {
         fileKey = try folder.withKeys(for: number.fileName) { keyring throws(KeyError) in
             try FileKey.fresh(from: keyring)
@@ -125,7 +125,7 @@ struct TableWriter {
         precondition(!isEmpty || !tombstones.isEmpty, "table \(number) has nothing in it")
         if !block.isEmpty { try endBlock() }
         complete(with: tombstones)
-        let isPaged = index.needsPages && (logic >= .judging || isPlanted(.pagesBeforeUpgrade))
+        let isPaged = index.needsPages && (logic >= .pagedTables || isPlanted(.pagesBeforeUpgrade))
         let head = isPaged ? try appendPages() : TableIndex(index.index, filter: index.wholeFilter)
         let filterPlace = head.filter.map { append(.filter, $0.content, compress: false) }
         let format = isPaged ? .paged : TableFormat(for: tombstones)

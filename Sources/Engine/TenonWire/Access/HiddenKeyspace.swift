@@ -7,11 +7,9 @@ import TenonCore
 package enum HiddenKeyspace {
     private static let prefix: Bytes = "hidden keyspace "
 
-    /// Returns the request; nil if the directory hides nothing, or if nodes may not understand it.
+    /// Returns the request; nil if the directory hides nothing.
     package static func request(for name: String, missingIn directory: Directory?) -> RequestBody? {
-        guard let directory, directory.isClipped, directory.logic.inForce >= .combining,
-            Limits.isName(name)
-        else { return nil }
+        guard let directory, directory.isClipped, Limits.isName(name) else { return nil }
         return .get(key: Bytes(prefix.array + Array(name.utf8)), at: nil)
     }
 

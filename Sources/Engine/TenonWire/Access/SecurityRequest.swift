@@ -5,7 +5,7 @@ package import TenonCore
 package enum SecurityRequest: Hashable, Sendable {
     /// Returns a ``CertificateReport``.
     case showCertificate
-    /// Returns the ``Clearance`` of a gateway's client. It needs logic version 4.
+    /// Returns the ``Clearance`` of a gateway's client.
     indirect case authorize(ClearanceRequest)
     /// Returns the node's signed ``DestructionReceipt``; empty while the node has not finished.
     case receipt(ofDestroyed: KeyspaceID)

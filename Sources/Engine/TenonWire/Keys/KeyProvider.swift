@@ -17,7 +17,7 @@ package protocol KeyProvider: Sendable {
     /// The same provider without `--old-master-key`; nil if it has no such key.
     var withoutOldKey: (any KeyProvider)? { get }
     /// Returns the ways in which the master key is open to a thief, each with its remedy. Blocks.
-    func exposures(dataFolder: String) -> [String]
+    func exposures(dataDirectory: String) -> [String]
 }
 
 /// A key that a master key has encrypted.

@@ -12,7 +12,7 @@ package enum MonitorRequest: UInt8, Hashable, Sendable {
     case slowOperations = 4
     /// Returns the last lines of the node's log as text.
     case log = 5
-    /// Returns ``Directory/layout``. Only nodes that know logic version 5 can read the request.
+    /// Returns ``Directory/layout``.
     case layout = 6
 }
 

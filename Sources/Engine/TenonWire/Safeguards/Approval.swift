@@ -66,10 +66,8 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
         /// Whether a program takes the action, so that two persons approve it until a withdrawal.
         package var isStanding: Bool { self == .backup || self == .exempt || self == .prune }
 
-        /// The first logic version whose programs can read the action.
-        package var logicVersion: LogicVersion {
-            rawValue <= Kind.backup.rawValue ? .aging : .combining
-        }
+        /// Whether approvals of the action are stored in the later part of ``Safeguards``.
+        var isInLaterPart: Bool { rawValue > Kind.backup.rawValue }
     }
 
     package let kind: Kind

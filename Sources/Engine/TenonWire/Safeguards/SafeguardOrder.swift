@@ -17,15 +17,6 @@ package enum SafeguardOrder: Hashable, Sendable {
     case cover(GuardedAction.Kind, keyspace: String)
     /// Switches the two-person rule off in the name of ``BreakGlass/principal``.
     case breakGlass(reason: String)
-
-    /// The logic version that the order needs.
-    package var logicVersion: LogicVersion {
-        switch self {
-        case .cover, .breakGlass: .combining
-        case .approve(let action, _), .withdraw(let action): action.kind.logicVersion
-        default: .aging
-        }
-    }
 }
 
 extension SafeguardOrder: WireValue {

@@ -43,11 +43,11 @@ package struct Safeguards: Hashable, Sendable, WireValue {
         return copy
     }
 
-    /// Layout: keyspaces · persons · approvals, as far as logic version 4 knows them.
+    /// Layout: keyspaces · persons · approvals, without the later part.
     package func encode(to writer: inout ByteWriter) {
         writer.list(keyspaces)
         writer.list(persons)
-        writer.list(approvals.filter { $0.action.kind.logicVersion == .aging })
+        writer.list(approvals.filter { !$0.action.kind.isInLaterPart })
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
@@ -57,10 +57,10 @@ package struct Safeguards: Hashable, Sendable, WireValue {
     }
 }
 
-/// The settings of logic version 5. They stand apart, at a place that older clients skip.
+/// The later part: the settings that came with cluster version 5, and are stored apart.
 extension Safeguards {
     private var laterApprovals: [Approval] {
-        approvals.filter { $0.action.kind.logicVersion > .aging }
+        approvals.filter(\.action.kind.isInLaterPart)
     }
 
     var hasLaterPart: Bool {

@@ -13,8 +13,8 @@ struct Tenure: Sendable {
     static let partBytesMax = Limits.valueBytesMax - (256 << 10)
     private static let journalRemoval = Operation.deleteRange(
         from: RowKey.journal.prefix, to: RowKey.journal.end)
-    /// Older gateways, which answer no probes, write another value.
-    static let pulseValue: Bytes = [2]
+    /// Tells a standby of cluster version 6 that this gateway answers probes.
+    private static let pulseValue: Bytes = [2]
 
     let rows: any RowStore
     private(set) var head = HeadRow()

@@ -14,7 +14,7 @@ package protocol GatewayFront: Sendable {
     /// Takes the current role, also repeatedly.
     func adopt(_ role: GatewayRole)
     /// Tests the path to the active gateway. Returns whether that gateway takes connections.
-    func probe(_ url: String, needsAnswer: Bool) async -> Bool
+    func probe(_ url: String) async -> Bool
     /// Begins to drain the connections from these addresses; all connections for none.
     func drain(from peers: Set<String>)
 }
@@ -66,7 +66,7 @@ package final class Candidate: Sendable {
         var isStopped = false
         var service: EtcdService?
         /// The gateway for which this one stands by.
-        var active: (url: String, answersProbes: Bool)?
+        var activeURL: String?
         var lastProbe: (url: String, isReachable: Bool)?
         /// The requests for a drain that the last look at the roster has found.
         var drains: [Bytes: Set<String>] = [:]
@@ -114,10 +114,9 @@ package final class Candidate: Sendable {
     package func retire() { state.withLock { $0.mayClaim = false } }
 
     /// Asks the active gateway to drain the connections from these addresses; all for none.
-    /// Returns false if that gateway is too old, or if the request has failed.
+    /// Returns false if the request has failed.
     package func requestDrain(of peers: [String]) async -> Bool {
-        guard state.withLock({ $0.active?.answersProbes }) != false else { return false }
-        return (try? await roster.requestDrain(of: peers)) != nil
+        (try? await roster.requestDrain(of: peers)) != nil
     }
 
     /// Lets ``run()`` answer the accepted requests, hand the keyspace over, and return.
@@ -132,14 +131,11 @@ package final class Candidate: Sendable {
         let found = try await rows.read([RowKey.owner.prefix, RowKey.pulse.prefix], at: nil).values
         let owner = try found[0].map { try OwnerRow(decoding: $0.bytes) } ?? .nobody
         let role = state.withLock { state in
-            let probe = state.lastProbe?.url == state.active?.url ? state.lastProbe : nil
+            let probe = state.lastProbe?.url == state.activeURL ? state.lastProbe : nil
             let role = succession.look(
                 at: owner, versions: found.map { $0?.version },
                 isReachable: probe?.isReachable ?? true)
-            state.active =
-                if case .standby(let url) = role {
-                    (url, found[1]?.bytes == Tenure.pulseValue)
-                } else { nil }
+            state.activeURL = if case .standby(let url) = role { url } else { nil }
             return role
         }
         if let role { return front.adopt(role) }
@@ -161,8 +157,8 @@ package final class Candidate: Sendable {
     }
 
     private func probe() async {
-        guard let (url, answers) = state.withLock({ $0.active }) else { return }
-        let isReachable = await front.probe(url, needsAnswer: answers)
+        guard let url = state.withLock({ $0.activeURL }) else { return }
+        let isReachable = await front.probe(url)
         state.withLock { $0.lastProbe = (url, isReachable) }
     }
 

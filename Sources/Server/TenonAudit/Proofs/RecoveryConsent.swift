@@ -27,8 +27,8 @@ package struct RecoveryConsent: Sendable, WireValue {
     }
 
     /// Returns the file in a data folder.
-    package static func file(in dataFolder: String) -> PrivateFile {
-        PrivateFile("recovery-consent", in: dataFolder)
+    package static func file(in dataDirectory: String) -> PrivateFile {
+        PrivateFile("recovery-consent", in: dataDirectory)
     }
 
     /// Returns the text of a person's approval. It signs: subject · end 8 · reason, only for
@@ -61,7 +61,8 @@ package struct RecoveryConsent: Sendable, WireValue {
     /// CA stands alone, with the reason (Rule H5).
     ///
     /// - Parameter node: the certificates of a survivor.
-    /// - Throws: ``SecurityError`` if an approval is not valid, or if two persons have not approved.
+    /// - Throws: ``SecurityError`` if an approval is not valid, or if two persons have not
+    ///   approved.
     package func persons(by rules: AccessRules, trustedBy node: () throws -> Credentials) throws
         -> [String]
     {

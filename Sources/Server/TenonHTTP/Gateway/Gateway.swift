@@ -253,6 +253,6 @@ extension IdempotencyKey {
         _ attempt: (Session) async throws(TenonError) -> Response
     ) async throws(TenonError) -> Response {
         guard moment.isAgreed || !isAhead(of: moment.time) else { return .starting }
-        return try await run(write, of: principal, at: moment.time, logic: moment.logic, attempt)
+        return try await run(write, of: principal, at: moment.time, attempt)
     }
 }

@@ -24,7 +24,7 @@ final class EventStream: @unchecked Sendable {
     private let channel: any Channel
     private let server: HTTPServer
     private let deadline: ConnectionDeadline
-    private let isChunked: Bool
+    private let version: HTTPVersion
     private let refusal: () -> Response?
 
     /// - Parameter refusal: checks the reader again before each piece, because a stream can outlast
@@ -36,7 +36,7 @@ final class EventStream: @unchecked Sendable {
         self.channel = channel
         self.server = server
         self.deadline = deadline
-        isChunked = version != .http1_0
+        self.version = version
         self.refusal = refusal
     }
 
@@ -55,13 +55,12 @@ final class EventStream: @unchecked Sendable {
 
     /// Ends a stream that has begun. An error becomes the last event. Only the loop may call this.
     func end(with outcome: Response) -> EventLoopFuture<Void> {
-        var last = ByteBuffer()
         if outcome.status != .ok {
             // The JSON of an error already ends its line.
-            last = frame(Array("event: failure\ndata: ".utf8) + outcome.body.array + [0x0A])
+            let last = Array("event: failure\ndata: ".utf8) + outcome.body.array + [0x0A]
+            channel.write(Self.part(of: last), promise: nil)
         }
-        if isChunked { last.writeString("0\r\n\r\n") }
-        return channel.writeAndFlush(last)
+        return channel.writeAndFlush(HTTPServerResponsePart.end(nil))
     }
 
     private func write(_ piece: [UInt8]) throws -> Delay? {
@@ -72,7 +71,7 @@ final class EventStream: @unchecked Sendable {
         }
         if !exchange(&hasBegun, with: true) { writeHead() }
         isWriting = true
-        let end = channel.writeAndFlush(frame(piece))
+        let end = channel.writeAndFlush(Self.part(of: piece))
         end.whenComplete { [self, count = piece.count] _ in
             isWriting = false
             deadline.suspend()
@@ -87,17 +86,16 @@ final class EventStream: @unchecked Sendable {
 
     private func writeHead() {
         // Without this header, nginx holds events back until its buffer is full.
-        var head = Response(type: "text/event-stream; charset=utf-8", [])
+        let response = Response(type: "text/event-stream; charset=utf-8", [])
             .with("X-Accel-Buffering", "no")
-        if isChunked { head = head.with("Transfer-Encoding", "chunked") }
-        channel.write(server.issue(head, with: .stream, keepsAlive: false), promise: nil)
+        var head = server.issue(response, keepsAlive: false)
+        // Without a length, NIO sends chunks, except in HTTP/1.0.
+        head.headers.remove(name: "Content-Length")
+        if version == .http1_0 { head.version = version }
+        channel.write(HTTPServerResponsePart.head(head), promise: nil)
     }
 
-    private func frame(_ piece: [UInt8]) -> ByteBuffer {
-        guard isChunked else { return ByteBuffer(bytes: piece) }
-        var chunk = ByteBuffer(string: String(piece.count, radix: 16) + "\r\n")
-        chunk.writeBytes(piece)
-        chunk.writeString("\r\n")
-        return chunk
+    private static func part(of piece: [UInt8]) -> HTTPServerResponsePart {
+        .body(.byteBuffer(ByteBuffer(bytes: piece)))
     }
 }

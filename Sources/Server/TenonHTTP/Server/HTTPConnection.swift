@@ -15,6 +15,7 @@ import TenonText
 /// `@unchecked Sendable`: only the server's loop uses a connection. Tasks just carry it back there.
 final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked Sendable {
     typealias InboundIn = HTTPServerRequestPart
+    typealias OutboundOut = HTTPServerResponsePart
 
     private enum Phase {
         case idle
@@ -99,15 +100,11 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
         stopReading(.malformed("the request is not valid HTTP/1.1, or its head is too long"))
     }
 
-    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        receive(unwrapInboundIn(data))
-    }
-
     func takeHead() -> HTTPRequestHead? { lastHead.take() }
 
-    func receive(_ part: HTTPServerRequestPart) {
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         do throws(Response) {
-            switch (part, phase) {
+            switch (unwrapInboundIn(data), phase) {
             case (.head(let head), .idle): try begin(head)
             case (.body(let bytes), .reading): try append(bytes)
             case (.end, .reading): run()
@@ -165,8 +162,8 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
         if head.version != .http1_0,
             head.headers.first(name: "Expect")?.lowercased() == "100-continue"
         {
-            let proceed = ByteBuffer(string: "HTTP/1.1 100 Continue\r\n\r\n")
-            context?.writeAndFlush(NIOAny(proceed), promise: nil)
+            let proceed = HTTPResponseHead(version: .http1_1, status: .continue)
+            context?.writeAndFlush(wrapOutboundOut(.head(proceed)), promise: nil)
         }
     }
 
@@ -258,8 +255,14 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
             return send(.withheld, ending: work)  // A small answer always fits.
         }
         phase = keepsAlive && phase != .closing ? .sending : .closing
-        let bytes = server.issue(response, with: isHead ? .length : .body, keepsAlive: keepsAlive)
-        awaitTransfer(context.writeAndFlush(NIOAny(bytes)), of: response.body.count, ending: work)
+        let head = server.issue(response, keepsAlive: keepsAlive)
+        context.write(wrapOutboundOut(.head(head)), promise: nil)
+        if !isHead {
+            let body = unsafe response.body.withUnsafeBytes { unsafe ByteBuffer(bytes: $0) }
+            context.write(wrapOutboundOut(.body(.byteBuffer(body))), promise: nil)
+        }
+        let end = context.writeAndFlush(wrapOutboundOut(.end(nil)))
+        awaitTransfer(end, of: response.body.count, ending: work)
     }
 
     private func awaitTransfer(

@@ -36,7 +36,7 @@ package final class HTTPServer: @unchecked Sendable {
     let turns: TurnQueue
     private var channels: [Int: any Channel] = [:]
     private var lastNumber = 0
-    private var encoder = ResponseEncoder()
+    private var heads = ResponseHeads()
     private let requests: Handover
     private let answers: Handover
     private let counts = Locked(ServerFigures.HTTP())
@@ -106,7 +106,7 @@ package final class HTTPServer: @unchecked Sendable {
         try pipeline.addHandler(ProtocolSwitch(connection, site))
         let reader = RequestReader(for: connection)
         connection.reader = reader
-        try pipeline.addHandlers(reader, connection)
+        try pipeline.addHandlers(HTTPResponseEncoder(), reader, connection)
         channels[number] = channel
         channel.closeFuture.whenComplete { _ in
             self.channels[number] = nil
@@ -144,14 +144,11 @@ package final class HTTPServer: @unchecked Sendable {
         }
     }
 
-    /// Counts an answer, and returns its bytes.
-    func issue(_ response: Response, with content: ResponseEncoder.Content, keepsAlive: Bool)
-        -> ByteBuffer
-    {
+    /// Counts an answer, and returns its head.
+    func issue(_ response: Response, keepsAlive: Bool) -> HTTPResponseHead {
         count { $0.answers[response.status.code, default: 0] += 1 }
         let moment = site.observer.moment
-        return encoder.encode(
-            response, with: content, keepsAlive: keepsAlive, at: moment.time, in: moment.epoch)
+        return heads.head(of: response, keepsAlive: keepsAlive, at: moment.time, in: moment.epoch)
     }
 
     /// Lets `change` update the figures.

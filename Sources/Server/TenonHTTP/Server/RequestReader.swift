@@ -7,8 +7,6 @@ protocol RequestConsumer: AnyObject {
     var demand: RequestReader.Demand { get }
     /// Counts the bytes of input other than the body, and returns whether they fit.
     func hold(input count: Int) -> Bool
-    /// Handles a part of a request, as if the parser had sent it through the pipeline.
-    func receive(_ part: HTTPServerRequestPart)
     /// Removes and returns the last head that the handler has received.
     func takeHead() -> HTTPRequestHead?
 }
@@ -42,7 +40,6 @@ final class RequestReader: ChannelDuplexHandler {
     private var context: ChannelHandlerContext?
     /// Nil until the first bytes of a request that needs a new parser.
     private var parser: HTTPRequestDecoder?
-    private var pattern: HeadPattern?
     /// The bytes that the parser has not seen.
     private var waiting = ByteBuffer()
     /// The start of a field whose end the parser has not seen.
@@ -141,24 +138,16 @@ final class RequestReader: ChannelDuplexHandler {
 
     private func parse(_ piece: ByteBuffer, _ context: ChannelHandlerContext) throws {
         let demand = connection.demand
-        let isFirstPiece = headBytes == 0
         if demand == .head { headBytes += piece.readableBytes }
         guard headBytes + framingBytes <= Self.headBytesMax else {
             throw HTTPParserError.headerOverflow
-        }
-        if isFirstPiece, let head = pattern?.match(piece) {
-            connection.receive(.head(head))
-            return connection.receive(.end(nil))
         }
         try decode(piece, context)
         if case .chunks = demand {
             framingBytes = connection.demand == demand ? framingBytes + piece.readableBytes : 0
         }
         guard connection.demand == .pause else { return }
-        guard let head = connection.takeHead(), Self.keepsParser(after: head) else {
-            return removeParser(context)
-        }
-        if isFirstPiece, let new = HeadPattern(piece, parsedAs: head) { pattern = new }
+        if connection.takeHead().map(Self.keepsParser) != true { removeParser(context) }
     }
 
     private func decode(_ piece: ByteBuffer, _ context: ChannelHandlerContext) throws {

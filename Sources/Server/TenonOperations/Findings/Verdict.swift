@@ -1,3 +1,4 @@
+import TenonCore
 import TenonWire
 
 /// All findings of a cluster, the worst first.
@@ -12,13 +13,33 @@ package struct Verdict: Sendable {
     /// - Parameter nodes: the nodes that were asked. A single node judges by its own status.
     /// - Complexity: O(tablets + replicas).
     init(_ directory: Directory, _ check: TopologyCheck, _ nodes: [StatusReport.Node]) {
+        isPartial = directory.isClipped
+        if let migration = Self.migration(in: directory, nodes) {
+            findings = [migration]
+            return
+        }
         let keyspaces = KeyspaceFindings(directory, check, nodes.compactMap(\.status)).all
         let ofNodes = NodeFindings(directory: directory, lost: check.down, nodes: nodes)
         let all = Self.merged(keyspaces + ofNodes.all + directory.backupFindings)
         findings = Finding.Severity.allCases.flatMap { severity in
             all.filter { $0.kind.severity == severity }
         }
-        isPartial = directory.isClipped
+    }
+
+    /// Returns the only finding while all answering nodes wait for a migration (Rule U3). They send
+    /// no heartbeats, so the other findings would call them lost.
+    private static func migration(in directory: Directory, _ nodes: [StatusReport.Node]) -> Finding?
+    {
+        let statuses = nodes.compactMap(\.status)
+        guard statuses.allSatisfy({ $0.state == "forming" && $0.folderLogic < .oldestLive }),
+            let reason = statuses.first?.unreadyReasons.first
+        else { return nil }
+        let names = directory.keyspaces.filter { !$0.isDropped }.map {
+            $0.id.isSystem ? directory.label(of: $0.id) : $0.name
+        }
+        return Finding(
+            kind: .notStarted, keyspaces: names.isEmpty ? ["all keyspaces"] : names,
+            nodes: nodes.filter { $0.status == nil }.map(\.node.name), reason: reason)
     }
 
     /// Joins the findings that differ only in their keyspace, and the equal warnings of nodes.

@@ -50,8 +50,8 @@ extension Directory.Keyspace {
     }
 
     /// The policy and the allowed cities, for scripts.
-    package var policyJSON: [JSON.Member] {
-        policy.json + (onlyIn.isEmpty ? [] : [.init("onlyIn", .strings(onlyIn))])
+    package var policyFields: JSONFields {
+        policy.fields.adding(onlyIn.isEmpty ? [:] : ["onlyIn": onlyIn])
     }
 }
 

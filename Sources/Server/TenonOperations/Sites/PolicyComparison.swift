@@ -6,7 +6,7 @@ package import TenonWire
 
 /// The policies that planned nodes could keep, with their survival and their price. The directory's
 /// own checks and its planner compute each row.
-package struct PolicyComparison {
+package struct PolicyComparison: EncodableAsFields {
     /// A possible policy. With several homes, each figure is that of the worst home.
     struct Row {
         let keyspace: Directory.Keyspace
@@ -104,30 +104,25 @@ package struct PolicyComparison {
                     : "\nThe directory and the audit log survive the loss of a \(systemGoal.name).")
     }
 
-    /// The comparison for scripts.
-    package var json: JSON {
+    package var fields: JSONFields {
         [
-            "directorySurvives": .string(systemGoal.name),
-            "writeBytesPerSecond": .integer(writeBytesPerSecond),
-            "policies": .array(rows.map(json)),
+            "directorySurvives": systemGoal.name, "writeBytesPerSecond": writeBytesPerSecond,
+            "policies": rows.map(fields),
         ]
     }
 
-    private func json(_ row: Row) -> JSON {
-        let losses = row.losses.sorted { $0.key < $1.key }.map { domain, loss -> JSON in
+    private func fields(of row: Row) -> JSONFields {
+        let losses = row.losses.sorted { $0.key < $1.key }.map { domain, loss -> JSONFields in
             [
-                "level": .string(domain.level.name), "name": .string(domain.name),
-                "survives": .string(loss.verdict.name),
-                "mayLoseEntries": .bool(loss.mayLoseEntries),
+                "level": domain.level.name, "name": domain.name, "survives": loss.verdict.name,
+                "mayLoseEntries": loss.mayLoseEntries,
             ]
         }
-        let figures: [JSON.Member] = [
-            .init("replicas", .integer(row.keyspace.replicas)),
-            .init("copies", .integer(row.copies)),
-            .init("commitMs", .integer(row.commitMilliseconds)),
-            .init("megabitsPerSecond", megabits(row)), .init("beyond", .array(losses)),
-        ]
-        return .object(row.keyspace.policyJSON + figures)
+        return row.keyspace.policyFields.adding([
+            "replicas": row.keyspace.replicas, "copies": row.copies,
+            "commitMs": row.commitMilliseconds, "megabitsPerSecond": megabits(row),
+            "beyond": losses,
+        ])
     }
 }
 

@@ -36,7 +36,7 @@ package struct SiteReport {
     )
         throws(Refusal)
     {
-        let forced = directory.forcing(.site(order))
+        let forced = DirectoryOrder.forced(.site(order))
         let after: Directory
         do {
             after = try directory.rehearsing(force ? forced : .site(order), down: down)
@@ -270,13 +270,11 @@ package struct SiteReport {
     }
 
     /// Returns the report for scripts.
-    package func json(isDryRun: Bool) -> JSON {
+    package func fields(isDryRun: Bool) -> JSONFields {
         [
-            "site": .string(order.site), "nodes": .strings(members.map(\.name)),
-            "dryRun": .bool(isDryRun),
-            "done": .bool(!isDryRun && pending == nil && obstacles.isEmpty),
-            "leadersToMove": .integer(transfers), "replicasToCopy": .integer(copies),
-            "warnings": .strings(warnings), "obstacles": .strings(obstacles),
+            "site": order.site, "nodes": members.map(\.name), "dryRun": isDryRun,
+            "done": !isDryRun && pending == nil && obstacles.isEmpty, "leadersToMove": transfers,
+            "replicasToCopy": copies, "warnings": warnings, "obstacles": obstacles,
         ]
     }
 }

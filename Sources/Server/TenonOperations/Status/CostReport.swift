@@ -2,7 +2,7 @@ package import TenonText
 import TenonWire
 
 /// The resources that the cluster has used for each operation, between two status reports.
-package struct CostReport {
+package struct CostReport: EncodableAsFields {
     /// The served reads and writes.
     package let operations: UInt64
     private let cpuMicroseconds: UInt64
@@ -35,12 +35,12 @@ package struct CostReport {
         .decimal(Double(total) / Double(operations), digits: 1)
     }
 
-    package var json: JSON {
+    package var fields: JSONFields {
         [
-            "operations": .integer(operations), "cpuMicrosPerOperation": each(cpuMicroseconds),
+            "operations": operations, "cpuMicrosPerOperation": each(cpuMicroseconds),
             "diskBytesPerOperation": each(diskBytes),
             "networkBytesPerOperation": each(networkBytes),
-            "microjoulesPerOperation": microjoules.map(each) ?? .null,
+            "microjoulesPerOperation": microjoules.map(each),
         ]
     }
 

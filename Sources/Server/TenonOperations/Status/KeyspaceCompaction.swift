@@ -8,7 +8,7 @@ package import TenonWire
 ///         compaction.note(report, in: directory)
 ///         for node in compaction.unordered { … send the order …; compaction.ordered(node) }
 ///     } while !compaction.isOver
-package struct KeyspaceCompaction: Sendable {
+package struct KeyspaceCompaction: Sendable, EncodableAsFields {
     /// A node with data of the keyspace.
     private struct Part {
         var node: StatusReport.Node
@@ -111,19 +111,17 @@ package struct KeyspaceCompaction: Sendable {
         return (lines + holders + problems).joined(separator: "\n")
     }
 
-    /// The result as JSON, for scripts.
-    package var json: JSON {
-        let nodes = parts.map { part -> JSON in
+    package var fields: JSONFields {
+        let nodes = parts.map { part -> JSONFields in
             [
-                "name": .string(part.node.node.name),
-                "bytesBefore": part.bytesBefore.map { .integer($0) } ?? .null,
-                "bytesAfter": part.node.status == nil ? .null : .integer(part.bytes),
-                "space": part.space.json, "problems": .strings(part.problems),
+                "name": part.node.node.name, "bytesBefore": part.bytesBefore,
+                "bytesAfter": part.node.status == nil ? nil : part.bytes, "space": part.space.json,
+                "problems": part.problems,
             ]
         }
         return [
-            "keyspace": .string(keyspace.name), "complete": .bool(isComplete),
-            "freedBytes": .integer(freedBytes), "space": space.json, "nodes": .array(nodes),
+            "keyspace": keyspace.name, "complete": isComplete, "freedBytes": freedBytes,
+            "space": space.json, "nodes": nodes,
         ]
     }
 }

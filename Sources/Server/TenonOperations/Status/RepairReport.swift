@@ -6,25 +6,21 @@ package import TenonWire
 package struct RepairReport: Sendable {
     private let record: RepairRecord
     private let names: [String]
-    /// Whether the cluster's logic version has repair.
-    private let isAvailable: Bool
     private let directory: Directory
 
     package init(_ directory: Directory) {
         (self.directory, record) = (directory, directory.repair)
         names = record.nodes.map { directory.node($0.id)?.name ?? "node \($0.id)" }
-        isAvailable = directory.logic.inForce >= .combining
     }
 
     /// `on`, `paused` or `off`.
     var state: String {
-        guard isAvailable, record.delay > .zero else { return "off" }
+        guard record.delay > .zero else { return "off" }
         return record.pausedUntil == nil ? "on" : "paused"
     }
 
     /// The settings as a line of text.
     package var settings: String {
-        guard isAvailable else { return "repair: off until `tenon upgrade finish`" }
         guard record.delay > .zero else { return "repair: off; `tenon repair on` turns it on" }
         return record.pausedUntil.map {
             "repair: paused until \($0.secondsText), then after \(record.delay.text) of silence"
@@ -50,7 +46,7 @@ package struct RepairReport: Sendable {
     }
 
     /// The lines for the status and the console; empty if repair is on and has no work.
-    var remarks: [String] { (isAvailable && state != "on" ? [settings] : []) + progress }
+    var remarks: [String] { (state != "on" ? [settings] : []) + progress }
 
     private func outlook(of node: RepairRecord.Node, named name: String, _ isStopped: Bool)
         -> String

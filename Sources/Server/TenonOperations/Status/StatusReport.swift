@@ -58,7 +58,7 @@ package struct StatusReport: Sendable {
         }
         // A principal without rights to data sees the keyspaces only in the layout.
         if directory.isClipped,
-            let source = nodes.compactMap(\.status).filter({ $0.programLogic >= .combining })
+            let source = nodes.compactMap(\.status)
                 .min(by: { $0.unreadyReasons.count < $1.unreadyReasons.count }),
             let layout = try? await client.layout(of: source.node)
         {

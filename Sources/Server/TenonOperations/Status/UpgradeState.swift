@@ -4,7 +4,7 @@ package import TenonText
 package import TenonWire
 
 /// The releases and logic versions of all members, and the next step of an upgrade.
-package struct UpgradeState: Sendable {
+package struct UpgradeState: Sendable, EncodableAsFields {
     /// A member with its status; nil if the node does not answer.
     package typealias Member = (node: Directory.Node, status: NodeStatus?)
 
@@ -34,7 +34,7 @@ package struct UpgradeState: Sendable {
     }
 
     /// The newest logic version that any member knows.
-    package var newest: LogicVersion {
+    package var newest: ClusterVersion {
         members.compactMap(\.status?.programLogic).max() ?? directory.logic.required
     }
 
@@ -90,20 +90,18 @@ package struct UpgradeState: Sendable {
             rows: rows)
     }
 
-    package var json: JSON {
-        let nodes = members.map { node, status -> JSON in
-            guard let status else { return ["name": .string(node.name), "reachable": false] }
+    package var fields: JSONFields {
+        let nodes = members.map { node, status -> JSONFields in
+            guard let status else { return ["name": node.name, "reachable": false] }
             return [
-                "name": .string(node.name), "reachable": true, "release": .string(status.release),
-                "knows": .integer(status.programLogic.rawValue),
-                "folderNeeds": .integer(status.folderLogic.rawValue),
-                "oldestClientProtocol": .integer(status.clientProtocol),
+                "name": node.name, "reachable": true, "release": status.release,
+                "knows": status.programLogic.rawValue, "folderNeeds": status.folderLogic.rawValue,
+                "oldestClientProtocol": status.clientProtocol,
             ]
         }
         return [
-            "logicVersion": .integer(directory.logic.inForce.rawValue),
-            "requiredLogicVersion": .integer(directory.logic.required.rawValue),
-            "nodes": .array(nodes), "problems": .strings(problems),
+            "logicVersion": directory.logic.inForce.rawValue, "nodes": nodes,
+            "requiredLogicVersion": directory.logic.required.rawValue, "problems": problems,
         ]
     }
 }

@@ -22,12 +22,11 @@ extension TopologyCheck {
                 && keyspace.groups.contains { !lost.isDisjoint(with: $0.survival.voters) }
         }
         guard isUsed else { return false }
-        let hasOrders = directory.logic.inForce >= .combining
         let isSurvived = keyspaces.lazy.flatMap(\.groups).map(\.survival).allSatisfy { survival in
             survival.verdict(leaving: survival.voters.filter { !lost.contains($0) })
-                <= (hasOrders ? .whenElsewhereAnswers : .byItself)
+                <= .whenElsewhereAnswers
         }
-        guard !isSurvived, hasOrders, place.level > .node else { return isSurvived }
+        guard !isSurvived, place.level > .node else { return isSurvived }
         // After a switch-over, two voters of three are outside the place (Rule G2).
         let others = directory.nodes.filter { !lost.contains($0.id) && !$0.isWitness }
         return directory.keyspaces.allSatisfy { $0.isDropped || others.count(where: $0.admits) > 1 }

@@ -57,12 +57,7 @@ extension Explanation {
             return "\(city) from \(node.name) (\(copy.rawValue))"
         }
 
-        var json: JSON {
-            [
-                "city": .string(city), "node": node.map { .string($0.name) } ?? .null,
-                "copy": copy.map { .string($0.rawValue) } ?? .null,
-            ]
-        }
+        var fields: JSONFields { ["city": city, "node": node?.name, "copy": copy?.rawValue] }
     }
 
     /// Returns the lines about learners and stale reads. There are none if the tablets have no

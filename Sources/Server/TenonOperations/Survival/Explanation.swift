@@ -315,57 +315,42 @@ extension Explanation {
             + (loss.verdict == .byOperator && !loss.mayLoseEntries ? ", no entry lost" : "")
             + carriersText(loss, part)
     }
+}
 
-    /// The explanation as JSON, for scripts.
-    package var json: JSON {
-        .object(
-            [
-                .init("keyspace", .string(keyspace.name)),
-                .init("replicas", .integer(keyspace.replicas)),
-            ] + keyspace.policyJSON + [
-                .init("parts", .array(parts.map(json))),
-                .init("notes", .strings(notes)),
-                .init("risks", .strings(risks)),
-            ])
+extension Explanation: EncodableAsFields {
+    package var fields: JSONFields {
+        keyspace.policyFields.adding([
+            "keyspace": keyspace.name, "replicas": keyspace.replicas, "parts": parts.map(\.fields),
+            "notes": notes, "risks": risks,
+        ])
     }
+}
 
-    private func json(_ part: Part) -> JSON {
-        [
-            "tablets": .array(part.tablets.map { .integer($0.rawValue) }),
-            "home": part.home.map { .string($0) } ?? .null,
-            "leader": part.leader.map { .string($0.name) } ?? .null,
-            "voters": .array(
-                part.voters.map {
-                    [
-                        "name": .string($0.name), "locality": .string($0.locality.description),
-                        "witness": .bool(part.witnesses.contains($0.id)),
-                    ]
-                }),
-            "commit": part.commit.map { commit in
-                [
-                    "node": .string(commit.node.name),
-                    "roundTripMicros": .integer(commit.roundTripMicroseconds),
-                ]
-            } ?? .null,
-            "ack": .string(part.acknowledgement.name),
-            "learners": .array(
-                part.learners.map {
-                    ["name": .string($0.name), "locality": .string($0.locality.description)]
-                }),
-            "localReads": .array(part.localReads.map(\.json)),
-            "losses": .array(part.losses.map { json($0, part) }),
-            "beyond": .array(part.beyond.map { json($0, part) }),
-        ]
-    }
-
-    private func json(_ loss: Loss, _ part: Part) -> JSON {
-        let left = part.voters.filter { loss.left.contains($0.id) }.map { JSON.string($0.name) }
+extension Explanation.Part {
+    fileprivate var fields: JSONFields {
+        let voters = voters.map { $0.fields.adding(["witness": witnesses.contains($0.id)]) }
+        let commit: JSONFields? = commit.map {
+            ["node": $0.node.name, "roundTripMicros": $0.roundTripMicroseconds]
+        }
         return [
-            "level": .string(loss.domain.level.name), "name": .string(loss.domain.name),
-            "left": .array(left), "majority": .integer(loss.majority),
-            "survives": .string(loss.verdict.name), "mayLoseEntries": .bool(loss.mayLoseEntries),
-            "broughtUpToDateBy": .array(
-                part.voters.filter { loss.carriers.contains($0.id) }.map { .string($0.name) }),
+            "tablets": tablets.map(\.rawValue), "home": home, "leader": leader?.name,
+            "voters": voters, "commit": commit, "ack": acknowledgement.name,
+            "learners": learners.map(\.fields), "localReads": localReads.map(\.fields),
+            "losses": losses.map(fields), "beyond": beyond.map(fields),
         ]
     }
+
+    private func fields(of loss: Loss) -> JSONFields {
+        [
+            "level": loss.domain.level.name, "name": loss.domain.name, "majority": loss.majority,
+            "left": voters.filter { loss.left.contains($0.id) }.map(\.name),
+            "survives": loss.verdict.name, "mayLoseEntries": loss.mayLoseEntries,
+            "broughtUpToDateBy": voters.filter { loss.carriers.contains($0.id) }.map(\.name),
+        ]
+    }
+}
+
+extension Topology.Node {
+    /// The node for scripts.
+    var fields: JSONFields { ["name": name, "locality": locality.description] }
 }

@@ -1,5 +1,5 @@
 package import TenonCore
-package import TenonText
+import TenonText
 
 /// The text and JSON forms of a policy, for all commands.
 extension PlacementPolicy {
@@ -14,19 +14,12 @@ extension PlacementPolicy {
         return TerminalText.field(parts.joined(separator: " "))
     }
 
-    package var json: [JSON.Member] {
+    var fields: JSONFields {
         [
-            .init("survive", .string(survive.name)),
-            .init(
-                "homes",
-                .array(
-                    homes.map { ["prefix": .string($0.prefixText), "city": .string($0.city)] })),
-            .init("then", .strings(failover)),
-            .init("reads", .string(reads.name)),
-            .init("ack", .string(acknowledgement.name)),
-            .init(
-                "localReadsWithinMs",
-                localReadsWithin.map { .integer($0.wholeMilliseconds) } ?? .null),
+            "survive": survive.name,
+            "homes": homes.map { ["prefix": $0.prefixText, "city": $0.city] },
+            "then": failover, "reads": reads.name, "ack": acknowledgement.name,
+            "localReadsWithinMs": localReadsWithin?.wholeMilliseconds,
         ]
     }
 }

@@ -5,7 +5,7 @@ package import TenonText
 package import TenonWire
 
 /// The losses that each keyspace survives, computed from the current places of the voters.
-package struct TopologyCheck: Sendable {
+package struct TopologyCheck: Sendable, EncodableAsFields {
     /// The worst loss at one level, over all tablets of a keyspace.
     struct Finding {
         let level: FailureLevel
@@ -229,46 +229,28 @@ extension TopologyCheck {
         return lines.joined(separator: "\n")
     }
 
-    /// The result as JSON, for scripts.
-    package var json: JSON {
-        [
-            "nodes": .array(topology.nodes.map(json)),
-            "keyspaces": .array(keyspaces.map(json)),
-            "notes": .strings(problems),
-            "risks": .strings(risks),
-        ]
-    }
-
-    private func json(_ node: Topology.Node) -> JSON {
-        [
-            "name": .string(node.name), "locality": .string(node.locality.description),
-            "reachable": .bool(!down.contains(node.id)),
-        ]
-    }
-
-    private func json(_ keyspace: Keyspace) -> JSON {
-        [
-            "keyspace": .string(keyspace.name), "goal": .string(keyspace.goal.name),
-            "tablets": .integer(keyspace.tablets),
-            "voters": .integer(keyspace.voters), "wanted": .integer(keyspace.wanted),
-            "witnesses": .integer(keyspace.witnesses),
-            "levels": .array(keyspace.findings.map(json)),
-        ]
-    }
-
-    private func json(_ finding: Finding) -> JSON {
-        guard let (tablet, loss) = finding.worst else {
-            return ["level": .string(finding.level.name), "survives": .null]
+    package var fields: JSONFields {
+        let nodes = topology.nodes.map { $0.fields.adding(["reachable": !down.contains($0.id)]) }
+        let keyspaces: [JSONFields] = keyspaces.map {
+            [
+                "keyspace": $0.name, "goal": $0.goal.name, "tablets": $0.tablets,
+                "voters": $0.voters,
+                "wanted": $0.wanted, "witnesses": $0.witnesses, "levels": $0.findings.map(\.fields),
+            ]
         }
-        return [
-            "level": .string(finding.level.name), "survives": .string(loss.verdict.name),
-            "worst": .string(loss.domain.name), "tablet": .integer(tablet.rawValue),
-            "left": .integer(loss.left.count), "majority": .integer(loss.majority),
-        ]
+        return ["nodes": nodes, "keyspaces": keyspaces, "notes": problems, "risks": risks]
     }
 }
 
 extension TopologyCheck.Finding {
+    fileprivate var fields: JSONFields {
+        guard let (tablet, loss) = worst else { return ["level": level.name, "survives": nil] }
+        return [
+            "level": level.name, "survives": loss.verdict.name, "worst": loss.domain.name,
+            "tablet": tablet.rawValue, "left": loss.left.count, "majority": loss.majority,
+        ]
+    }
+
     fileprivate var text: String {
         guard let (_, loss) = worst else { return "?" }
         guard loss.verdict != .byItself else { return loss.verdict.name }

@@ -13,18 +13,18 @@ package struct FaultyNames: Sendable {
     /// The resolver for the results of ``name(of:at:)``.
     let resolver: HostNames
 
-    init(dataFolder: String) {
+    init(dataDirectory: String) {
         resolver = HostNames { name in
             let number = name.prefix { $0 != "@" }
-            let mark = Self.mark(of: NodeID(UInt32(number) ?? 0), in: dataFolder)
+            let mark = Self.mark(of: NodeID(UInt32(number) ?? 0), in: dataDirectory)
             while unsafe access(mark, F_OK) == 0 { usleep(Self.pauseMicroseconds) }
             return HostNames.askSystem(String(name.dropFirst(number.count + 1)))
         }
     }
 
     /// Returns the path of the file that keeps the name of `peer` from resolving.
-    package static func mark(of peer: NodeID, in dataFolder: String) -> String {
-        "\(dataFolder)/silent-name-\(peer)"
+    package static func mark(of peer: NodeID, in dataDirectory: String) -> String {
+        "\(dataDirectory)/silent-name-\(peer)"
     }
 
     /// Returns the name of a peer, such as `2@127.0.0.1`.

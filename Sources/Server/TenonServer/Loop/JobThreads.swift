@@ -2,6 +2,8 @@ internal import Dispatch
 internal import NIOPosix
 import TenonCore
 import TenonNode
+internal import TenonNodeLoop
+internal import TenonNodeSettings
 
 /// The threads for a node's background jobs. Each lane has threads of its own.
 ///

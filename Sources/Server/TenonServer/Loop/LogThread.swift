@@ -3,7 +3,7 @@ internal import NIOCore
 internal import NIOPosix
 import TenonCore
 import TenonLog
-import TenonNode
+internal import TenonNodeLoop
 
 /// The thread that writes the node's log, so that the event loop never waits for the disk.
 ///

@@ -3,8 +3,13 @@ internal import Logging
 internal import NIOCore
 internal import NIOPosix
 import TenonCore
+internal import TenonDataDirectory
 import TenonNode
+internal import TenonNodeLoop
+internal import TenonNodeSettings
 import TenonOperations
+import TenonText
+internal import TenonRequestGate
 import TenonWire
 
 /// Runs one node on one event loop: passes events to the node, and performs the node's effects.
@@ -45,7 +50,7 @@ final class NodeDriver: @unchecked Sendable {
     private(set) var haltReason: String?
     private let halted: EventLoopPromise<ServerError?>
     /// Holds the lock that keeps other processes out of the data folder.
-    private let folder: NodeFolder
+    private let folder: DataDirectory
     /// Nil without `--enable-fault-injection`. No request then passes through fault injection.
     let faults: NodeFaults?
     /// Nil without `--enable-fault-injection`.
@@ -55,7 +60,7 @@ final class NodeDriver: @unchecked Sendable {
     let monitoring: NodeMonitoring
 
     init(
-        node: consuming Node, in folder: NodeFolder, logThread: LogThread, loop: any EventLoop,
+        node: consuming Node, in folder: DataDirectory, logThread: LogThread, loop: any EventLoop,
         ioThreads: Int, clock: any Clock,
         logger: Logger, inbound: InboundBounds, faults: NodeFaults?,
         certificates: NodeCertificates?, monitoring: NodeMonitoring
@@ -69,13 +74,15 @@ final class NodeDriver: @unchecked Sendable {
         self.logger = logger
         self.inbound = inbound
         self.faults = faults
-        faultyNames = faults == nil ? nil : FaultyNames(dataFolder: folder.directory)
+        faultyNames = faults == nil ? nil : FaultyNames(dataDirectory: folder.directory)
         self.monitoring = monitoring
         turns = TurnScheduler(on: loop)
         timer = LoopTimer(on: loop, delayMin: .milliseconds(1))
         sockets = SocketLoops(threads: ioThreads, beside: loop)
         halted = loop.makePromise(of: ServerError?.self)
-        security = certificates.map { NodeSecurity($0, dataFolder: folder.directory, driver: self) }
+        security = certificates.map {
+            NodeSecurity($0, dataDirectory: folder.directory, driver: self)
+        }
         faults?.linksChanged = { [weak self] in
             guard let self, let faults = self.faults else { return }
             for (key, dialer) in self.peerLinks {
@@ -114,7 +121,7 @@ final class NodeDriver: @unchecked Sendable {
         if healthRounds.beginIfDue(now: now) {
             let moment = ClusterMoment(
                 time: node.clusterTime ?? ownTime, isAgreed: node.clusterTime != nil,
-                logic: node.cluster.directory.logic.inForce, epoch: node.identity.epoch)
+                epoch: node.identity.epoch)
             monitoring.observer.pulse(unreadyReasons: node.unreadyReasons(now: now), at: moment) {
                 clock.now.since(began)
             }
@@ -247,8 +254,8 @@ final class NodeDriver: @unchecked Sendable {
             linkDown(key, problem: "the node has no address", isReset: false)
         }
         for (node, text) in nodes {
-            do throws(SettingError) {
-                keepLinks(to: node, at: try NetworkAddress(parsing: text, setting: "address"))
+            do {
+                keepLinks(to: node, at: try NetworkAddress(parsing: text))
             } catch {
                 logger.error("node \(node) cannot be reached: \(error)")
             }
@@ -376,7 +383,7 @@ final class NodeDriver: @unchecked Sendable {
     func refreshCounters(now: Instant) {
         guard counterRounds.beginIfDue(now: now) else { return }
         node.counters.cpuMicroseconds = ProcessResources.cpuMicroseconds()
-        node.counters.memoryResidentBytes = ProcessResources.residentBytes()
+        node.counters.memoryResidentBytes = ProcessMemory()?.residentBytes ?? 0
         if let faults { node.counters.faultInjection = UInt64(1 + faults.count) }
     }
 

@@ -60,17 +60,4 @@ enum ProcessResources {
     }
 
     static var allowsCoreDumps: Bool { ctenon_allows_core_dumps() != 0 }
-
-    /// Resident memory: the second number of /proc/self/statm, in pages.
-    static func residentBytes() -> UInt64 {
-        let descriptor = unsafe open("/proc/self/statm", O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return 0 }
-        defer { _ = close(descriptor) }
-        var bytes = [UInt8](repeating: 0, count: 128)
-        let count = unsafe read(descriptor, &bytes, bytes.count)
-        guard count > 0 else { return 0 }
-        let fields = String(decoding: bytes[..<count], as: UTF8.self).split(separator: " ")
-        guard fields.count > 1, let pages = UInt64(fields[1]) else { return 0 }
-        return pages * UInt64(sysconf(Int32(_SC_PAGESIZE)))
-    }
 }

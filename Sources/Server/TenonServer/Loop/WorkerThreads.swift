@@ -1,7 +1,7 @@
 internal import Dispatch
 internal import NIOPosix
 internal import Synchronization
-import TenonNode
+internal import TenonReplica
 
 /// The threads that apply entries and run reads while the event loop waits. They end with this
 /// object.

@@ -16,15 +16,15 @@ final class MachineFigures: Sendable {
     /// The counter of the first processor's energy, in microjoules. It wraps after some minutes.
     private static let energyPath = "/sys/class/powercap/intel-rapl:0/energy_uj"
 
-    private let dataFolder: String
+    private let dataDirectory: String
     private let energy = Locked<(last: UInt64?, total: UInt64)>((nil, 0))
     private let freeBytes: @Sendable () throws -> Int
     private let reader = DispatchQueue(label: "tenon.machine")
     private let isReading = Atomic(false)
 
     /// - Parameter freeBytes: returns the free space for the data folder, and may block.
-    init(dataFolder: String, freeBytes: @escaping @Sendable () throws -> Int) {
-        self.dataFolder = dataFolder
+    init(dataDirectory: String, freeBytes: @escaping @Sendable () throws -> Int) {
+        self.dataDirectory = dataDirectory
         self.freeBytes = freeBytes
     }
 
@@ -44,7 +44,7 @@ final class MachineFigures: Sendable {
     /// The size of the data folder's file system in bytes; 0 after an error.
     private var diskSizeBytes: UInt64 {
         var figures = statvfs()
-        guard unsafe statvfs(dataFolder, &figures) == 0 else { return 0 }
+        guard unsafe statvfs(dataDirectory, &figures) == 0 else { return 0 }
         return UInt64(figures.f_blocks) * UInt64(figures.f_frsize)
     }
 

@@ -46,7 +46,7 @@ final class NodeMonitoring: Sendable {
         self.logger = logger
         self.ballast = ballast
         observer = NodeObserver(name: settings.name, at: .now)
-        machine = MachineFigures(dataFolder: settings.data) {
+        machine = MachineFigures(dataDirectory: settings.data) {
             try fileSystem.freeBytes(at: settings.data)
         }
         var figures = ServerFigures(startedAt: .now)

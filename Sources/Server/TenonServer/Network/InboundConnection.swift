@@ -3,6 +3,7 @@ import TenonSecurity
 import Logging
 internal import NIOCore
 import TenonCore
+internal import TenonNodeLoop
 import TenonWire
 
 /// A connection that a client or a peer made to this node. The first eight bytes tell the two
@@ -36,7 +37,7 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
     private var countedBytes = 0
     /// Bytes of the incomplete frame at the end of the last read.
     private var incompleteBytes = 0
-    /// Nil unless the client's library expects receipts.
+    /// Nil unless the connection is a client's.
     private var receipts: UploadReceipts?
 
     /// The certificate of the other end; nil with `--insecure`.
@@ -201,7 +202,7 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
                 return close("is one client too many")
             }
             endHelloWait()
-            if hello.followsMerges { receipts = UploadReceipts() }
+            receipts = UploadReceipts()
             var credential = peer?.credential ?? .insecure
             if hello.token != .empty { credential.token = hello.token.revealed.sha256 }
             phase = .client(driver.clientOpened(socket, hello: hello, as: credential))

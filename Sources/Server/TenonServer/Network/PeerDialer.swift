@@ -6,6 +6,7 @@ internal import NIOPosix
 import TenonClient
 import TenonCore
 import TenonNode
+internal import TenonNodeLoop
 import TenonWire
 
 /// One link from this node to a peer. The dialer connects, introduces this node, checks the
@@ -117,7 +118,7 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
     private var addresses: [NetworkAddress] {
         [address]
             + driver.node.cluster.addresses.otherAddresses(of: key.node).compactMap {
-                try? NetworkAddress(parsing: $0, setting: "address")
+                try? NetworkAddress(parsing: $0)
             }
     }
 

@@ -32,10 +32,10 @@ final class AuditRecorder: Sendable {
     private let task = Locked<Task<Void, Never>?>(nil)
 
     /// Reads the remembered head. Blocks.
-    init(_ certificates: NodeCertificates, dataFolder: String, logger: Logger) {
+    init(_ certificates: NodeCertificates, dataDirectory: String, logger: Logger) {
         self.certificates = certificates
         self.logger = logger
-        headFile = PrivateFile("audit-head", in: dataFolder)
+        headFile = PrivateFile("audit-head", in: dataDirectory)
         let saved = (try? headFile.read())?.text.flatMap(AuditHead.init(text:))
         if saved == nil, headFile.exists {
             logger.warning("\(headFile.path) cannot be read, and is written anew")
@@ -114,7 +114,8 @@ final class AuditRecorder: Sendable {
                         "the audit log is not writable, so events wait in memory: \(error)")
                     isLogged = true
                 }
-                // Until the audit log exists, each attempt fetches the directory, which can be large.
+                // Until the audit log exists, each attempt fetches the directory, which can be
+                // large.
                 let cost = min((ContinuousClock.now - begin) * 8, .seconds(2))
                 let isFirst = appends.withLock { $0.durations.count == 0 }
                 try? await Task.sleep(for: max(AuditRecorder.retryPause, isFirst ? cost : .zero))

@@ -2,8 +2,11 @@ internal import Logging
 internal import NIOCore
 import TenonAudit
 import TenonCore
+internal import TenonDataDirectory
 import TenonHTTP
 import TenonNode
+internal import TenonNodeLoop
+internal import TenonNodeSettings
 import TenonSecurity
 import TenonText
 import TenonWire
@@ -51,13 +54,13 @@ final class NodeSecurity: @unchecked Sendable {
     private var node: Node { driver.node }
 
     /// Blocks, because it reads files.
-    init(_ certificates: NodeCertificates, dataFolder: String, driver: NodeDriver) {
+    init(_ certificates: NodeCertificates, dataDirectory: String, driver: NodeDriver) {
         self.certificates = certificates
         self.driver = driver
         checkedWith = certificates.current
         entrance = Entrance(
             certificates, handshakesMax: driver.inbound.handshakesMax, time: driver.wallTime)
-        recorder = AuditRecorder(certificates, dataFolder: dataFolder, logger: driver.logger)
+        recorder = AuditRecorder(certificates, dataDirectory: dataDirectory, logger: driver.logger)
         signatures = SignatureChecker(driver: driver)
         wasInvited = certificates.folder.invitedSerialFile.exists
     }
@@ -210,7 +213,7 @@ final class NodeSecurity: @unchecked Sendable {
         let members = node.cluster.directory.nodes
         nodeAddresses = nodeAddresses.filter { id, _ in members.contains { $0.id == id } }
         let listed = members.flatMap(\.addresses).compactMap {
-            try? NetworkAddress(parsing: $0, setting: "address").host
+            try? NetworkAddress(parsing: $0).host
         }
         let addresses = Set(listed).union(nodeAddresses.values)
         if addresses != preferredAddresses { entrance.prefer(addresses) }

@@ -1,6 +1,10 @@
 import TenonAudit
 import TenonCore
+import TenonDataDirectory
 import TenonNode
+import TenonNodeLoop
+import TenonNodeSettings
+import TenonRequestGate
 import TenonSecurity
 import TenonWire
 
@@ -8,14 +12,14 @@ import TenonWire
 /// or with a misspelled hold.
 enum RecoveryGate {
     /// Checks the approvals in the data folder, records them, and deletes their file. Blocks.
-    static func pass(_ node: Node, in dataFolder: String, _ own: Credentials?, at time: WallTime)
+    static func pass(_ node: Node, in dataDirectory: String, _ own: Credentials?, at time: WallTime)
         throws
     {
         for name in node.configuration.assumedHolds
         where node.cluster.directory.keyspace(named: name) == nil {
             throw ServerError("--assume-hold: this node knows no keyspace \(name)", isFinal: true)
         }
-        let file = RecoveryConsent.file(in: dataFolder)
+        let file = RecoveryConsent.file(in: dataDirectory)
         guard file.exists else { return }
         do {
             let consent = try RecoveryConsent(decoding: file.read())

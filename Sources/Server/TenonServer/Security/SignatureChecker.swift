@@ -1,7 +1,10 @@
 internal import Dispatch
 internal import NIOCore
 import TenonCore
+internal import TenonDataDirectory
 import TenonNode
+internal import TenonNodeLoop
+internal import TenonRequestGate
 import TenonSecurity
 import TenonWire
 

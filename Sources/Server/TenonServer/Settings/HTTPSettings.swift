@@ -1,7 +1,7 @@
 /// The settings of a node's second address.
 package struct HTTPSettings: Hashable, Sendable {
     /// The value of `--http`.
-    private enum Choice: Hashable {
+    enum Choice: Hashable {
         case standard
         case off
         case address(NetworkAddress)
@@ -10,22 +10,11 @@ package struct HTTPSettings: Hashable, Sendable {
     /// The distance of the default port from the port of `--listen`.
     static let portDistance = 100
 
-    private var choice = Choice.standard
+    var choice = Choice.standard
     /// The names of proxies, from `--http-host`.
-    private(set) var hosts: [String] = []
+    var hosts: [String] = []
     /// Whether a client on the network needs no certificate, if it has a service token.
-    private(set) var acceptsTokenAlone = false
-
-    init() {}
-
-    init(_ reader: SettingReader) async throws(SettingError) {
-        if let text = try await reader.text("http") {
-            choice =
-                text == "off" ? .off : .address(try NetworkAddress(parsing: text, setting: "http"))
-        }
-        hosts = try await reader.text("http-host")?.split(separator: ",").map(String.init) ?? []
-        acceptsTokenAlone = try await reader.flag("http-token-alone") ?? false
-    }
+    var acceptsTokenAlone = false
 
     /// Whether the operator has named no address. A node then also starts without the address.
     var isDefault: Bool { choice == .standard }

@@ -1,6 +1,8 @@
 import TenonSecurity
 internal import NIOCore
 import TenonCore
+import TenonDispatch
+package import TenonText
 
 /// A host and a port as users write them: `127.0.0.1:7501`, `[::1]:7501`, `db1.example:7501`.
 package struct NetworkAddress: Hashable, Sendable, CustomStringConvertible {
@@ -12,46 +14,28 @@ package struct NetworkAddress: Hashable, Sendable, CustomStringConvertible {
         self.port = port
     }
 
-    /// Parses an address.
-    ///
-    /// - Parameter setting: the name of the setting, for the error.
-    /// - Throws: ``SettingError`` with the correct form of an address.
-    package init(parsing text: String, setting: String) throws(SettingError) {
-        guard let colon = text.lastIndex(of: ":"),
-            let port = Int(text[text.index(after: colon)...]),
-            (1...65_535).contains(port)
-        else {
-            throw SettingError(
-                setting: setting,
-                problem: "\"\(text)\" is no address: write HOST:PORT, an IPv6 host as [::1]:7501")
+    /// Parses an address. The error shows the correct form.
+    package init(parsing text: String) throws(InputError) {
+        guard let address = HostAndPort(text) else {
+            throw InputError(
+                "\"\(text)\" is no address: write HOST:PORT, an IPv6 host as [::1]:7501")
         }
-        var host = String(text[..<colon])
-        if host.hasPrefix("["), host.hasSuffix("]") {
-            host = String(host.dropFirst().dropLast())
-        } else if host.contains(":") {
-            throw SettingError(
-                setting: setting, problem: "write the IPv6 host of \"\(text)\" in brackets")
-        }
-        guard !host.isEmpty else {
-            throw SettingError(setting: setting, problem: "\"\(text)\" names no host")
-        }
-        self.init(host: host, port: port)
+        self.init(host: address.host, port: address.port)
     }
 
     /// Parses the addresses of one node, with `,` or `+` between them. The result is not empty.
-    static func list(parsing text: String, setting: String) throws(SettingError) -> [Self] {
+    static func list(parsing text: String) throws(InputError) -> [Self] {
         var list: [Self] = []
         for item in text.split(
             omittingEmptySubsequences: false, whereSeparator: { ",+".contains($0) })
         {
-            list.append(try Self(parsing: String(item), setting: setting))
+            list.append(try Self(parsing: String(item)))
         }
         guard Set(list).count == list.count, list.count <= Limits.addressesMax,
             text.utf8.count <= Limits.addressBytesMax
         else {
-            throw SettingError(
-                setting: setting,
-                problem: "\"\(text)\": give a node at most \(Limits.addressesMax) different "
+            throw InputError(
+                "\"\(text)\": give a node at most \(Limits.addressesMax) different "
                     + "addresses, in at most \(Limits.addressBytesMax) bytes")
         }
         return list
@@ -68,25 +52,10 @@ package struct NetworkAddress: Hashable, Sendable, CustomStringConvertible {
     /// Whether the host stands for all addresses of this machine.
     var isWildcard: Bool { host == "0.0.0.0" || host == "::" }
 
-    package var description: String {
-        host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
-    }
+    package var description: String { HostAndPort(host: host, port: port).description }
 
     /// Whether only this machine can reach the address.
     package var isLoopback: Bool {
         host == "localhost" || (try? SocketAddress(ipAddress: host, port: port))?.isLoopback == true
     }
-}
-
-/// A missing or invalid setting. `problem` tells the user how to correct the setting.
-package struct SettingError: Error, Hashable, Sendable, CustomStringConvertible {
-    package var setting: String
-    package var problem: String
-
-    package init(setting: String, problem: String) {
-        self.setting = setting
-        self.problem = problem
-    }
-
-    package var description: String { "\(setting): \(problem)" }
 }

@@ -15,17 +15,17 @@ struct BurstDrill: OwnLoadDrill {
     private static let neighbourRate = 200
 
     private let runner: DrillRunner
-    private var report: BurstReport
+    private var figures: BurstFigures
 
     init(runner: DrillRunner) {
         self.runner = runner
-        report = BurstReport(seconds: runner.seconds)
+        figures = BurstFigures(seconds: runner.seconds)
     }
 
     /// The length of each measurement before and after the burst.
-    private var step: TimeSpan { .seconds(min(5, max(1, report.seconds / 12))) }
+    private var step: TimeSpan { .seconds(min(5, max(1, figures.seconds / 12))) }
 
-    mutating func run() async throws -> DrillResult {
+    mutating func run() async throws -> DrillReport {
         let runner = runner
         return try await runner.withNewCluster { cluster in
             try await cluster.withClient { try await run(on: cluster, $0) }
@@ -33,11 +33,11 @@ struct BurstDrill: OwnLoadDrill {
     }
 
     private mutating func run(on cluster: LocalCluster, _ client: TenonClient) async throws
-        -> DrillResult
+        -> DrillReport
     {
         let options = cluster.layout.serveOptions
         let budget = options.dropLast().lastIndex(of: "--memory-bytes").map { options[$0 + 1] }
-        report.memoryBudgetBytes = budget.flatMap { UInt64($0) ?? ByteSize.bytes(of: $0) } ?? 0
+        figures.memoryBudgetBytes = budget.flatMap { UInt64($0) ?? ByteSize.bytes(of: $0) } ?? 0
         guard let certificates = cluster.certificates else {
             throw ClusterError.badSetting("the drill burst needs TLS: leave out --insecure")
         }
@@ -49,25 +49,26 @@ struct BurstDrill: OwnLoadDrill {
             seed: runner.seed)
         let neighbour = try BurstLoad(
             on: second, in: directory, credentials, accounts: 1, connections: 1, seed: ~runner.seed)
-        let (start, probe) = (DrillClock.now, try PauseProbe(in: runner.folder))
+        let start = DrillClock.now
+        let probe = try PauseProbe(in: runner.folder)
         defer { probe.stop() }
         let before = try await terms(of: directory, client)
         try await burst(tenant)
         try await exceedQuota(tenant, beside: neighbour, client)
         for (tablet, term) in try await terms(of: directory, client) {
-            report.elections += Int(term) - Int(before[tablet] ?? term)
+            figures.elections += Int(term) - Int(before[tablet] ?? term)
         }
         let pauses = probe.pauses(since: start)
-        report.longestPauseMs = pauses.longest.wholeMilliseconds
+        figures.longestPauseMs = pauses.longest.wholeMilliseconds
         runner.progress("reading all receipts")
         for (load, name) in [(tenant, "default"), (neighbour, Self.neighbour)] {
             let result = try await load.readBack(from: client.keyspace(name))
-            report.acknowledged += result.acknowledged
-            report.lost += result.lost
-            report.refusedButWritten += result.stray
+            figures.acknowledged += result.acknowledged
+            figures.lost += result.lost
+            figures.refusedButWritten += result.stray
         }
-        report.memoryPeakBytes = try cluster.layout.nodes.map(cluster.peakMemory).max() ?? 0
-        return report.result(mayElect: pauses.all.contains(where: \.canCauseElection))
+        figures.memoryPeakBytes = try cluster.layout.nodes.map(cluster.peakMemory).max() ?? 0
+        return figures.report(mayElect: pauses.all.contains(where: \.canCauseElection))
     }
 
     private mutating func burst(_ load: BurstLoad) async throws {
@@ -76,43 +77,47 @@ struct BurstDrill: OwnLoadDrill {
             let rate = tally.acknowledged * 1_000 / step.wholeMilliseconds
             runner.progress(
                 "\(clients) clients that wait for their answers: \(rate) transactions/s")
-            report.sustainableRate = max(report.sustainableRate, rate)
+            figures.sustainableRate = max(figures.sustainableRate, rate)
         }
         // A twentieth more, because the last requests get their answers after the end.
-        report.offeredRate = max(1, BurstReport.factor * report.sustainableRate * 21 / 20)
-        runner.progress("sending \(report.offeredRate) transactions/s for \(report.seconds) s")
+        figures.offeredRate = max(1, BurstFigures.factor * figures.sustainableRate * 21 / 20)
+        runner.progress("sending \(figures.offeredRate) transactions/s for \(figures.seconds) s")
         let tally = try await load.run(
-            .perSecond(report.offeredRate), for: .seconds(report.seconds))
-        report.reachedRate = tally.answered / report.seconds
-        report.goodputRate = tally.acknowledged / report.seconds
-        report.servedP99Ms = tally.servedDelays.p99Milliseconds ?? 0
-        report.refusalP99Ms = tally.refusalDelays.p99Milliseconds ?? 0
-        report.failedRequests = tally.failed
+            .perSecond(figures.offeredRate), for: .seconds(figures.seconds))
+        figures.reachedRate = tally.answered / figures.seconds
+        figures.goodputRate = tally.acknowledged / figures.seconds
+        figures.servedP99Ms = tally.servedDelays.p99Milliseconds ?? 0
+        figures.refusalP99Ms = tally.refusalDelays.p99Milliseconds ?? 0
+        figures.failedRequests = tally.failed
     }
 
     /// Both loads take turns, so that a change of the machine's speed affects both figures.
     private mutating func exceedQuota(
         _ tenant: BurstLoad, beside neighbour: BurstLoad, _ client: TenonClient
     ) async throws {
-        let (quota, step, rounds) = (max(10, report.sustainableRate / 10), step, 3)
+        let quota = max(10, figures.sustainableRate / 10)
+        let step = step
+        let rounds = 3
         runner.progress(
-            "a tenant sends its quota of \(quota)/s, and \(BurstReport.factor) times as much")
+            "a tenant sends its quota of \(quota)/s, and \(BurstFigures.factor) times as much")
         try await limitRate(to: quota, client)
         _ = try await tenant.run(.perSecond(quota), for: step)
-        var (kept, exceeded, served) = ([TimeSpan](), [TimeSpan](), 0)
-        for factor in repeatElement([1, BurstReport.factor], count: rounds).joined() {
+        var kept = [TimeSpan]()
+        var exceeded = [TimeSpan]()
+        var served = 0
+        for factor in repeatElement([1, BurstFigures.factor], count: rounds).joined() {
             async let other = neighbour.run(.perSecond(Self.neighbourRate), for: step)
             let own = try await tenant.run(.perSecond(factor * quota), for: step)
             let result = try await other
-            report.failedRequests += max(result.failed, result.refusalDelays.count)
+            figures.failedRequests += max(result.failed, result.refusalDelays.count)
             if factor == 1 { kept += result.servedDelays } else { exceeded += result.servedDelays }
             if factor > 1 { served += own.acknowledged }
         }
         try await limitRate(to: 0, client)
-        report.quotaRate = quota
-        report.tenantRate = served * 1_000 / (rounds * step.wholeMilliseconds)
-        report.neighbourP99Ms = kept.p99Milliseconds ?? 0
-        report.neighbourP99OverQuotaMs = exceeded.p99Milliseconds ?? 0
+        figures.quotaRate = quota
+        figures.tenantRate = served * 1_000 / (rounds * step.wholeMilliseconds)
+        figures.neighbourP99Ms = kept.p99Milliseconds ?? 0
+        figures.neighbourP99OverQuotaMs = exceeded.p99Milliseconds ?? 0
     }
 
     private func limitRate(to rate: Int, _ client: TenonClient) async throws {
@@ -123,13 +128,15 @@ struct BurstDrill: OwnLoadDrill {
 
     /// Waits until the directory has placed all leaders. Also returns the neighbour's keyspace.
     private func awaitSteadyLeaders(_ client: TenonClient) async throws -> (Directory, KeyspaceID) {
-        var (leaders, since) = ([NodeID](), DrillClock.now)
+        var leaders = [NodeID]()
+        var since = DrillClock.now
         let steady = try await Polling.value(within: .seconds(60), every: .milliseconds(200)) {
             () -> (Directory, KeyspaceID)? in
             let directory = try await client.describe()
             let current = directory.tablets.map(\.leader)
             if current != leaders || current.contains(NodeID(0)) {
-                (leaders, since) = (current, DrillClock.now)
+                leaders = current
+                since = DrillClock.now
             }
             guard DrillClock.now > since + .seconds(4),
                 let id = directory.keyspace(named: Self.neighbour)?.id

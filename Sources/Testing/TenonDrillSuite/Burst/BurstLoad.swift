@@ -9,7 +9,8 @@ import TenonWire
 /// Sends ``Payroll`` transactions to the leaders of a keyspace, and remembers the fate of each.
 ///
 /// The client library would pause after a refusal, and would need more processor time than the
-/// nodes. This load sends each request once, and ignores `retryAfter`.
+/// nodes. This load sends each request once, and ignores `retryAfter`. For the same reason, it is
+/// no ``DrillLoad``: a task and a journal entry for each request would cost too much.
 ///
 /// `@unchecked Sendable`: its owner awaits each call before the next one.
 final class BurstLoad: @unchecked Sendable {
@@ -21,7 +22,7 @@ final class BurstLoad: @unchecked Sendable {
     }
 
     /// The answers to the requests of one run. Delays count from the due time of a request.
-    struct Tally: Sendable {
+    struct Answers: Sendable {
         /// The answers before the end of the run, and those of them that acknowledge a write.
         var answered = 0
         var acknowledged = 0
@@ -82,14 +83,16 @@ final class BurstLoad: @unchecked Sendable {
     }
 
     /// Sends requests for `span` from a thread of its own, and waits for their answers.
-    func run(_ pace: Pace, for span: TimeSpan) async throws -> Tally {
+    func run(_ pace: Pace, for span: TimeSpan) async throws -> Answers {
         try await BackgroundThread.value { try self.drive(pace, for: span) }
     }
 
-    private func drive(_ pace: Pace, for span: TimeSpan) throws -> Tally {
-        let (start, first) = (DrillClock.now, fates.count)
-        let (end, connections) = (start + span, senders.map(\.connection))
-        var tally = Tally()
+    private func drive(_ pace: Pace, for span: TimeSpan) throws -> Answers {
+        let start = DrillClock.now
+        let first = fates.count
+        let end = start + span
+        let connections = senders.map(\.connection)
+        var tally = Answers()
         while case let now = DrillClock.now, now < end || openCount > 0 && now < end + Self.timeout
         {
             let time = Timestamp(WallTime.now)
@@ -131,7 +134,9 @@ final class BurstLoad: @unchecked Sendable {
 
     /// Adds a request to its connection. Returns false if the request cannot be sent.
     private func add(due: Instant, issuedAt time: Timestamp) -> Bool {
-        let (number, count, isSent) = (fates.count, senders.count, !isClogged)
+        let number = fates.count
+        let count = senders.count
+        let isSent = !isClogged
         let place = number % count
         fates.append(isSent ? .open : .refused)
         dueTimes.append(due)
@@ -148,7 +153,7 @@ final class BurstLoad: @unchecked Sendable {
 
     private func take(
         _ answer: Answer, to request: RequestID, at now: Instant, end: Instant,
-        into tally: inout Tally
+        into tally: inout Answers
     ) {
         let number = Int(clamping: request.rawValue)
         guard number < fates.count, fates[number] == .open else { return }
@@ -173,7 +178,8 @@ final class BurstLoad: @unchecked Sendable {
     func readBack(from keyspace: Keyspace) async throws -> (
         acknowledged: Int, lost: Int, stray: Int
     ) {
-        var (found, stray) = (0, 0)
+        var found = 0
+        var stray = 0
         for prefix in tablets.map(Payroll.receiptPrefix) {
             for try await item in keyspace.scan(prefix: prefix) {
                 var reader = ByteReader(item.key[prefix.count..<item.key.count])

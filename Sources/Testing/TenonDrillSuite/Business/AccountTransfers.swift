@@ -8,7 +8,7 @@ import TenonCore
 /// some transfers is unknown.
 struct AccountTransfers: BusinessLoad {
     let scenario: BusinessScenario
-    let tally = BusinessTally()
+    let journal = BusinessJournal([])
     let store: any BusinessStore
     /// The key prefix of the accounts in each home.
     let homes: [String]
@@ -56,7 +56,7 @@ struct AccountTransfers: BusinessLoad {
         let values = try await store.values(of: keys, at: nil)
         guard let payer = values[0], let payee = values[1],
             let has = AccountTransfers.balance(payer), let had = AccountTransfers.balance(payee)
-        else { return tally.check(false, "an account of \(home) is gone or no number") }
+        else { return journal.check(false, "an account of \(home) is gone or no number") }
         guard has >= amount else { return }
         _ = try await store.commit(
             if: [
@@ -78,10 +78,10 @@ struct AccountTransfers: BusinessLoad {
         }
         let sum = balances.reduce(0, +)
         let expected = AccountTransfers.accounts * AccountTransfers.openingBalance
-        tally.check(
+        journal.check(
             sum == expected && balances.count == AccountTransfers.accounts,
             "\(balances.count) accounts of \(home) hold \(sum), not \(expected)")
-        tally.check(balances.allSatisfy { $0 >= 0 }, "an account of \(home) is overdrawn")
+        journal.check(balances.allSatisfy { $0 >= 0 }, "an account of \(home) is overdrawn")
     }
 
     private static func balance(_ value: StoredValue) -> Int? {

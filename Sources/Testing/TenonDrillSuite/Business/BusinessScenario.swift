@@ -1,3 +1,4 @@
+import TenonChecker
 import TenonClient
 import TenonCore
 
@@ -44,49 +45,18 @@ package enum BusinessScenario: String, CaseIterable, Sendable {
 /// The operations and the checks of a ``BusinessScenario``.
 protocol BusinessLoad: Sendable {
     var scenario: BusinessScenario { get }
-    var tally: BusinessTally { get }
+    var journal: BusinessJournal { get }
     /// Writes the initial data. The suite calls this function before any fault.
     func prepare() async throws(TenonError)
-    /// Performs an operation of a client. The tally counts errors, but errors do not fail the
+    /// Performs an operation of a client. The journal counts errors, but errors do not fail the
     /// scenario.
     func step(_ random: inout SeededGenerator) async throws(TenonError)
-    /// Checks the stored data after all faults, and reports problems to ``tally``.
+    /// Checks the stored data after all faults, and reports problems to ``journal``.
     func settle() async throws(TenonError)
 }
 
-/// Counts the operations of a scenario, and collects the problems that its checks find.
-final class BusinessTally: Sendable {
-    /// The largest number of recorded problems. Further problems would tell nothing new.
-    private static let problemsMax = 20
-
-    private let sums = Locked(BusinessVerdict())
-
-    /// Returns the result of all operations so far.
-    func verdict(of scenario: BusinessScenario) -> BusinessVerdict {
-        var verdict = sums.withLock { $0 }
-        // A scenario without operations or checks proves nothing.
-        if verdict.done == 0 || verdict.checked == 0 { verdict.problems.append("nothing was done") }
-        (verdict.scenario, verdict.passed) = (scenario.rawValue, verdict.problems.isEmpty)
-        return verdict
-    }
-
-    func noteDone() { sums.withLock { $0.done += 1 } }
-
-    func note(_ error: TenonError) {
-        sums.withLock { sums in
-            if error.outcome == .unknown { sums.unknown += 1 } else { sums.refused += 1 }
-        }
-    }
-
-    /// Counts a check, and records `problem` if the check has failed.
-    func check(_ isRight: Bool, _ problem: @autoclosure () -> String) {
-        sums.withLock { sums in
-            sums.checked += 1
-            guard !isRight, sums.problems.count < BusinessTally.problemsMax else { return }
-            sums.problems.append(problem())
-        }
-    }
-}
+/// The journal of a scenario. Only a scenario that checks its history records it.
+typealias BusinessJournal = DrillJournal<[HistoryOperation]>
 
 /// Runs the business scenarios of a drill with their clients, and returns the verdicts.
 final class BusinessSuite: Sendable {
@@ -130,29 +100,14 @@ final class BusinessSuite: Sendable {
         for load in loads { try await load.prepare() }
     }
 
-    /// Runs all clients until `isStopped`. Returns when the last operation has ended.
-    func run(round: Int, until isStopped: StopFlag) async {
-        await withDiscardingTaskGroup { group in
-            for load in loads {
-                for client in 0..<load.scenario.clients {
-                    let seed = seed &+ UInt64(round * 1_000 + client)
-                    group.addTask { await self.work(load, seed: seed, until: isStopped) }
-                }
-            }
-        }
-    }
-
-    private func work(_ load: any BusinessLoad, seed: UInt64, until isStopped: StopFlag) async {
-        var random = SeededGenerator(seed: seed)
-        while !isStopped.isSet {
-            do throws(TenonError) {
-                try await load.step(&random)
-                load.tally.noteDone()
-            } catch {
-                load.tally.note(error)
-            }
-            // This sleep sets the pace of the client.
-            _ = try? await Task.sleep(for: load.scenario.pause(at: DrillClock.now) * slowdown)
+    /// Returns the clients of all scenarios for a round.
+    func load(round: Int) -> DrillLoad {
+        loads.reduce(.none) { [slowdown] others, load in
+            let pace = DrillLoad.Pace { _, _ in load.scenario.pause(at: DrillClock.now) * slowdown }
+            let own = DrillLoad.closed(
+                clients: load.scenario.clients, seed: seed &+ UInt64(round * 1_000), pace: pace
+            ) { turn in try await load.journal.attempt { try await load.step(&turn.random) } }
+            return others + own
         }
     }
 
@@ -161,7 +116,7 @@ final class BusinessSuite: Sendable {
         var verdicts: [BusinessVerdict] = []
         for load in loads {
             try await load.settle()
-            verdicts.append(load.tally.verdict(of: load.scenario))
+            verdicts.append(BusinessVerdict(load.scenario, load.journal.tally))
         }
         return verdicts
     }
@@ -169,17 +124,25 @@ final class BusinessSuite: Sendable {
 
 /// The result of a scenario, for the JSON report.
 struct BusinessVerdict: Encodable, Hashable, Sendable {
-    var scenario = ""
-    /// Operations without an error.
-    var done = 0
-    /// Operations that failed without any effect.
-    var refused = 0
-    /// Operations with an unknown outcome.
-    var unknown = 0
-    /// Checked sums and values.
-    var checked = 0
-    var problems: [String] = []
-    var passed = false
+    let scenario: String
+    /// The counts of the ``CallTally``.
+    let done: Int
+    let refused: Int
+    let unknown: Int
+    let checked: Int
+    let problems: [String]
+    let passed: Bool
+
+    init(_ scenario: BusinessScenario, _ tally: CallTally) {
+        self.scenario = scenario.rawValue
+        done = tally.done
+        refused = tally.refused
+        unknown = tally.unknown
+        checked = tally.checked
+        // A scenario without operations or checks proves nothing.
+        problems = tally.problems + (done == 0 || checked == 0 ? ["nothing was done"] : [])
+        passed = problems.isEmpty
+    }
 
     /// The verdict as a line of text.
     var line: String {

@@ -10,11 +10,10 @@ import TenonCore
 /// all reads and transfers for a cycle.
 final class Clearing: BusinessLoad {
     let scenario = BusinessScenario.clearing
-    let tally = BusinessTally()
+    let journal = BusinessJournal([])
     private let store: any BusinessStore
     /// The accounts. Neighbors in this list are in different tablets.
     private let accounts: [Bytes]
-    private let history = Locked<[HistoryOperation]>([])
     /// The number of values so far. Each value is a balance and its number, so values are unique.
     private let values = Atomic(0)
 
@@ -39,7 +38,7 @@ final class Clearing: BusinessLoad {
         let first = Int(random.below(UInt64(accounts.count)))
         let keys = [accounts[first], accounts[(first + 1) % accounts.count]]
         let found = try await read(keys).compactMap(\.self)
-        guard found.count == 2 else { return tally.check(false, "one of \(keys) is gone") }
+        guard found.count == 2 else { return journal.check(false, "one of \(keys) is gone") }
         if random.below(Clearing.stepsOfCheck) == 0 {
             let version = max(found[0].version, found[1].version)
             return checkSum(of: try await store.values(of: accounts, at: version))
@@ -53,14 +52,14 @@ final class Clearing: BusinessLoad {
 
     func settle() async throws(TenonError) {
         checkSum(of: try await read(accounts))
-        let violation = history.withLock { TransactionCheck.violation(in: $0) }
-        tally.check(violation == nil, violation ?? "")
+        let violation = TransactionCheck.violation(in: journal.history)
+        journal.check(violation == nil, violation ?? "")
     }
 
     private func checkSum(of values: [StoredValue?]) {
         let sum = values.reduce(0) { $0 + ($1.map(Clearing.balance) ?? 0) }
         let expected = accounts.count * Clearing.openingBalance
-        tally.check(sum == expected, "all accounts hold \(sum), not \(expected)")
+        journal.check(sum == expected, "all accounts hold \(sum), not \(expected)")
     }
 
     private func read(_ keys: [Bytes]) async throws(TenonError) -> [StoredValue?] {
@@ -71,7 +70,7 @@ final class Clearing: BusinessLoad {
                 worker: 0, sentAt: sentAt, answeredAt: DrillClock.now, action: .get(key: key),
                 result: .ok, read: value.map { .value($0.bytes) } ?? .absent)
         }
-        history.withLock { $0 += operations }
+        journal.record { $0 += operations }
         return found
     }
 
@@ -90,11 +89,12 @@ final class Clearing: BusinessLoad {
         var operation = HistoryOperation(
             worker: 0, sentAt: DrillClock.now, answeredAt: nil, action: .transaction(transaction),
             result: .unknown)
-        defer { history.withLock { $0.append(operation) } }
+        defer { journal.record { [operation] in $0.append(operation) } }
         do {
             operation.succeeded = try await store.commit(
                 if: transaction.conditions, then: transaction.then)
-            (operation.result, operation.answeredAt) = (.ok, DrillClock.now)
+            operation.result = .ok
+            operation.answeredAt = DrillClock.now
         } catch {
             if error.outcome == .notApplied { operation.result = .fail }
             throw error

@@ -8,7 +8,7 @@ import TenonCore
 /// acknowledged order gets lost.
 struct FlashSale: BusinessLoad {
     let scenario = BusinessScenario.burst
-    let tally = BusinessTally()
+    let journal = BusinessJournal([])
     let store: any BusinessStore
     let homes: [String]
     private let sales = Locked(Sales())
@@ -36,7 +36,7 @@ struct FlashSale: BusinessLoad {
         }
         guard let before = try await store.value(of: stock),
             let left = FlashSale.count(before)
-        else { return tally.check(false, "the stock of \(home) is gone or no number") }
+        else { return journal.check(false, "the stock of \(home) is gone or no number") }
         let isSold = try await store.commit(
             if: [KeyCondition(key: stock, condition: .version(before.version))],
             then: [
@@ -56,13 +56,13 @@ struct FlashSale: BusinessLoad {
             // applied.
             let value = try await store.value(of: FlashSale.stock(of: home), at: version)
             let left = value.flatMap(FlashSale.count)
-            tally.check(
+            journal.check(
                 left == FlashSale.openingStock - orders.count,
                 "\(home): \(orders.count) orders, and a stock of \(left ?? -1) of "
                     + "\(FlashSale.openingStock)")
             let acknowledged = sales.withLock { $0.acknowledged[home] ?? [] }
             let missing = acknowledged.subtracting(orders).count
-            tally.check(missing == 0, "\(missing) acknowledged orders of \(home) are missing")
+            journal.check(missing == 0, "\(missing) acknowledged orders of \(home) are missing")
         }
     }
 

@@ -5,7 +5,7 @@ import TenonCore
 /// original value, whichever node answers and whichever faults have happened.
 struct RecordQueries: BusinessLoad {
     let scenario = BusinessScenario.queries
-    let tally = BusinessTally()
+    let journal = BusinessJournal([])
     let store: any BusinessStore
     let homes: [String]
 
@@ -30,7 +30,7 @@ struct RecordQueries: BusinessLoad {
                 from: RecordQueries.key(first, of: home), to: Bytes(home).prefixSuccessor)
             let page = try await store.page(
                 of: range, limit: RecordQueries.pageLimit, after: nil)
-            tally.check(
+            journal.check(
                 page.items.count == RecordQueries.pageLimit,
                 "a page of \(page.items.count) records of \(home)")
             for (number, item) in zip(first..., page.items) {
@@ -49,7 +49,7 @@ struct RecordQueries: BusinessLoad {
     }
 
     private func check(_ number: UInt64, of home: String, _ value: StoredValue?) {
-        tally.check(
+        journal.check(
             value?.bytes == RecordQueries.record(number, of: home),
             "record \(number) of \(home) is missing or another")
     }

@@ -1,4 +1,5 @@
-import Foundation
+import Dispatch
+import Glibc
 import TenonLocalCluster
 
 /// Runs `body`, and turns a signal into its cancellation. When `body` has cleaned up, the process

@@ -1,4 +1,6 @@
-import Foundation
+import FoundationEssentials
+import Glibc
+import SystemPackage
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -24,16 +26,14 @@ final class ShellJob: Sendable {
         /// The result for the terminal.
         var line: String { failure ?? "--\(role) has succeeded" }
         /// The result for the page.
-        var summary: DrillSummary.Command {
-            .init(role: role, text: command, result: problem ?? "has succeeded")
-        }
+        var result: String { problem ?? "has succeeded" }
     }
 
     private struct State {
         var exitCode: Int32?
         var seconds = 0.0
         /// The output after the last line feed.
-        var rest = Data()
+        var rest: [UInt8] = []
     }
 
     /// The time between SIGTERM and SIGKILL after an error, a timeout or a signal.
@@ -52,7 +52,7 @@ final class ShellJob: Sendable {
     private let command: String
     private let process: ProcessIdentity
     private let watchdog: ProcessIdentity?
-    private let output: FileHandle
+    private let output: FileDescriptor?
     private let say: @Sendable (String) -> Void
     private let start = ContinuousClock.now
     private let state = Locked(State())
@@ -64,21 +64,33 @@ final class ShellJob: Sendable {
         _ role: String, _ command: String, variables: [String: String],
         outlivesDrill: Bool = false, say: @escaping @Sendable (String) -> Void
     ) throws {
-        (self.role, self.command, self.say) = (role, command, say)
-        let path = NSTemporaryDirectory() + "/tenon-\(role)-\(UUID().uuidString)"
+        self.role = role
+        self.command = command
+        self.say = say
+        let path =
+            FileManager.default.temporaryDirectory.path + "/tenon-\(role)-\(UUID().uuidString)"
         // Without space for the file, the command still runs: it may be a repair.
         let file = unsafe open(path, O_RDONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         defer { unsafe unlink(path) }
-        output = file < 0 ? .nullDevice : FileHandle(fileDescriptor: file, closeOnDealloc: true)
-        process = try ProcessLauncher.launch(
-            "/usr/bin/env",
-            arguments: variables.map { "\($0)=\($1)" } + ["/bin/sh", "-c", Self.prelude + command],
-            log: file < 0 ? "/dev/null" : path)
+        output = file < 0 ? nil : FileDescriptor(rawValue: file)
+        do {
+            process = try ProcessLauncher.launch(
+                "/usr/bin/env",
+                arguments: variables.map { "\($0)=\($1)" } + [
+                    "/bin/sh", "-c", Self.prelude + command,
+                ],
+                log: file < 0 ? "/dev/null" : path)
+        } catch {
+            try? output?.close()
+            throw error
+        }
         let watch = ["-c", Self.guardScript, "sh", "\(getpid())", "\(process.pid)"]
         watchdog =
             outlivesDrill
             ? nil : try? ProcessLauncher.launch("/bin/sh", arguments: watch, log: "/dev/null")
     }
+
+    deinit { try? output?.close() }
 
     /// The time since the start.
     var age: Duration { start.duration(to: .now) }
@@ -145,7 +157,7 @@ final class ShellJob: Sendable {
         for _ in 0..<Self.lastRelaysMax { poll() }
         return state.withLock { state in
             if !state.rest.isEmpty { tell(state.rest) }
-            state.rest = Data()
+            state.rest = []
             return Outcome(
                 role: role, command: command, exitCode: state.exitCode, seconds: state.seconds,
                 problem: problem)
@@ -153,12 +165,26 @@ final class ShellJob: Sendable {
     }
 
     private func relay(_ state: inout State) {
-        guard let more = try? output.read(upToCount: Self.relayBytesMax) else { return }
+        guard let more = try? output?.read(upTo: Self.relayBytesMax), !more.isEmpty else { return }
         var lines = (state.rest + more).split(separator: 10, omittingEmptySubsequences: false)
         let isOpen = (lines.last?.count ?? .max) < Self.relayBytesMax
-        state.rest = isOpen ? Data(lines.removeLast()) : Data()
+        state.rest = isOpen ? Array(lines.removeLast()) : []
         for line in lines { tell(line) }
     }
 
-    private func tell(_ line: Data) { say("\(role): \(String(decoding: line, as: UTF8.self))") }
+    private func tell(_ line: some Collection<UInt8>) {
+        say("\(role): \(String(decoding: line, as: UTF8.self))")
+    }
+}
+
+extension FileDescriptor {
+    /// Reads at most `count` bytes, from `offset` or else from the current position.
+    func read(upTo count: Int, at offset: Int? = nil) throws -> [UInt8] {
+        var bytes = [UInt8](repeating: 0, count: count)
+        let length = try unsafe bytes.withUnsafeMutableBytes { buffer in
+            guard let offset else { return try unsafe read(into: buffer) }
+            return try unsafe read(fromAbsoluteOffset: Int64(offset), into: buffer)
+        }
+        return Array(bytes[..<length])
+    }
 }

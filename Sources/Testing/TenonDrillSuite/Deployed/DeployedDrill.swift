@@ -93,7 +93,7 @@ package struct DeployedDrill: Sendable {
         let procedure = try LossProcedure.of(self, losing: loss, in: directory)
         try loss.requireVoter(of: model, in: directory)
         try procedure.requireApprovals(for: client.certifiedName, in: directory, at: .now)
-        let shape = TemporaryKeyspace(like: model, logic: directory.logic.inForce)
+        let shape = TemporaryKeyspace(like: model)
         let least = shape.starts.count * DeployedLoad.tabletRateMin
         guard rate >= least else {
             throw InputError("--rate \(rate) is too low to measure a gap: give at least \(least)")
@@ -155,13 +155,13 @@ package struct DeployedDrill: Sendable {
 
     /// Runs the drill. An error means that the drill has no verdict.
     package func run(on client: TenonClient, comparing compare: @escaping Comparison) async throws
-        -> DrillResult
+        -> DrillReport
     {
         let plan = try await plan(on: client)
         plan.steps.forEach(progress)
         plan.warnings.forEach(say)
         var run = try DeployedRun(self, plan, client, compare)
-        return try await run.perform().result
+        return try await run.perform()
     }
 
     /// Ends an unfinished drill: runs ``heal`` if given, reverses the drill's orders, waits for a

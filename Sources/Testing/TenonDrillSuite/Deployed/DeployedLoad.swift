@@ -9,13 +9,13 @@ struct DeployedLoad: Sendable {
     /// The bound of the longest gap and of the write RTO.
     static let boundSeconds = RoundJudgement.writeRtoSecondsMax
 
-    private let load: DrillLoad
+    private let load: StandardLoad
     let business: BusinessSuite
     let keyspace: Keyspace
     private let rate: Int
 
     init(_ drill: DeployedDrill, in shape: TemporaryKeyspace, _ client: TenonClient) {
-        var configuration = DrillLoad.Configuration(seed: drill.seed)
+        var configuration = StandardLoad.Configuration(seed: drill.seed)
         configuration.workers = 1
         configuration.keyspace = TemporaryKeyspace.name
         configuration.keysPerRound = drill.rate * 50
@@ -23,21 +23,21 @@ struct DeployedLoad: Sendable {
             run: String(drill.seed, radix: 36), starts: shape.starts.map { Bytes($0) })
         rate = drill.rate
         keyspace = client.keyspace(TemporaryKeyspace.name)
-        load = DrillLoad(
+        load = StandardLoad(
             configuration: configuration, keys: keys, clients: [client], lossyClient: client)
         business = BusinessSuite(
             drill.scenarios, on: keyspace, run: keys.run, prefixes: shape.starts,
             starts: keys.starts, seed: drill.seed, perSecondMax: drill.rate)
     }
 
-    var recorder: HistoryRecorder { load.recorder }
+    var journal: DrillJournal<Recording> { load.journal }
     var counters: DrillCounters { load.counters }
 
     /// The time of load before the fault and after the recovery, in which writes can show that
     /// they flow.
     var calmTime: Duration {
         let interval =
-            TimeSpan.seconds(load.keys.starts.count * 10) / (rate * OperationMix.writesOfTen)
+            TimeSpan.seconds(load.keys.starts.count * 10) / (rate * StandardLoad.writesOfTen)
         return .seconds(1) + .nanoseconds(RecoveryTime.window(at: interval).nanoseconds * 2)
     }
 
@@ -47,7 +47,7 @@ struct DeployedLoad: Sendable {
     ) {
         try await business.prepare()
         let start = DrillClock.now
-        let pace = DrillLoad.Pace(perSecond: rate, perSecondAtFault: rate)
+        let pace = StandardLoad.Pace(perSecond: rate, perSecondAtFault: rate)
         return try await load.run(round: 1, pace: pace, beside: business) {
             (try await body(), start..<DrillClock.now)
         }

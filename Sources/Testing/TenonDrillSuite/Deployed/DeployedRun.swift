@@ -1,4 +1,4 @@
-import Foundation
+import TenonCore
 import TenonChecker
 import TenonClient
 import TenonDrills
@@ -17,7 +17,7 @@ struct DeployedRun {
     private let compare: DeployedDrill.Comparison
     private let load: DeployedLoad
     private let record: DrillClaim.Record
-    private var history: HistoryLog
+    private let history: HistoryLog
     /// The reason why the record must stay: the cluster has not recovered.
     private var damage: String?
 
@@ -25,7 +25,10 @@ struct DeployedRun {
         _ drill: DeployedDrill, _ plan: DeployedDrill.Plan, _ client: TenonClient,
         _ compare: @escaping DeployedDrill.Comparison
     ) throws {
-        (self.drill, self.plan, self.client, self.compare) = (drill, plan, client, compare)
+        self.drill = drill
+        self.plan = plan
+        self.client = client
+        self.compare = compare
         load = DeployedLoad(drill, in: plan.shape, client)
         record = DrillClaim.Record(
             lose: drill.lose, heal: drill.heal, switchesOver: drill.switchesOver, lift: drill.lift)
@@ -37,7 +40,7 @@ struct DeployedRun {
     }
 
     /// Runs the drill, and cleans up in any case.
-    mutating func perform() async throws -> DeployedReport {
+    mutating func perform() async throws -> DrillReport {
         try Task.checkCancellation()
         // A cancellation must not fall between the keyspace and its record.
         let claim = try await Task { [record, plan, client] in
@@ -69,7 +72,7 @@ struct DeployedRun {
         }
     }
 
-    private mutating func measure(_ claim: DrillClaim) async throws -> DeployedReport {
+    private mutating func measure(_ claim: DrillClaim) async throws -> DrillReport {
         try await plan.shape.split(client)
         try await plan.shape.placeVoter(on: plan.loss, client)
         if !drill.switchesOver { try await plan.shape.placeMajority(outside: plan.loss, client) }
@@ -78,20 +81,27 @@ struct DeployedRun {
         let procedure = try LossProcedure.of(drill, losing: plan.loss, in: directory)
         let steps = OperatorSteps(procedure: procedure, drill: drill, client: client)
         try await steps.awaitApprovals()
-        let facts = try await ClusterFacts(asking: client, keyspaces: [drill.like])
-        var report = DeployedReport(
-            drill, id: record.id, of: procedure.drilled(plan.loss, in: directory), facts,
-            beside: directory.drills.map(\.name))
-        let (variables, load, application) = (variables, load, drill.application)
+        let loss = procedure.drilled(plan.loss, in: directory)
+        var report = DrillReport()
+        report.cluster = try await ClusterFacts(asking: client, keyspaces: [drill.like])
+        report.subject = loss.text.prefix(1).uppercased() + loss.text.dropFirst()
+        report.level = loss.level
+        report.startedAt = .now
+        if drill.fault == nil {
+            report.notes = ["note: a person has caused and repaired the fault"]
+        }
+        let variables = variables
+        let load = load
+        let application = drill.application
         let ((outage, span), outcomes) = try await application.run(variables: { variables }) {
             job in
             try await load.run { try await strike(claim, steps, beside: job) }
         }
-        let recording = load.recorder.take()
+        let recording = load.journal.take()
         try history.append(recording.operations)
         report.historySha256 = history.digest()
-        report.add(outage, outcomes)
-        report.add(recording, span: span, outage, plan)
+        var figures = DeployedFigures(drill, id: record.id, outage, recording)
+        figures.judge(outage, recording, span: span, plan, application: outcomes, in: &report)
         drill.progress("reading everything back")
         do {
             try await checkData(recording.operations, outage, &report)
@@ -101,6 +111,8 @@ struct DeployedRun {
             report.check("Reading back", ["the data could not be checked: \(error)"])
         }
         try Task.checkCancellation()
+        report.drill = loss.recordName(
+            hasPassed: report.verdict == .passed, beside: directory.drills.map(\.name))
         return report
     }
 
@@ -135,13 +147,14 @@ struct DeployedRun {
     }
 
     private func checkData(
-        _ operations: [HistoryOperation], _ outage: Outage, _ report: inout DeployedReport
+        _ operations: [HistoryOperation], _ outage: Outage, _ report: inout DrillReport
     ) async throws {
-        report.add(
-            lost: try await load.keyspace.lostWrites(in: operations), at: outage.period.lowerBound)
+        let lost = try await load.keyspace.lostWrites(in: operations)
+        report.check(lost: lost.count, of: report.acknowledged)
+        report.rpoSeconds = DrillReport.rpoSeconds(lost: lost, faultAt: outage.period.lowerBound)
         report.check(
             "Each increment counts once", try await load.counters.settle(with: load.keyspace))
-        report.add(try await load.business.verdicts())
+        report.check(scenarios: try await load.business.verdicts())
         guard damage == nil else { return }
         var problems: [String] = []
         let directory = try await client.describeAtLeader()

@@ -1,4 +1,5 @@
-import Foundation
+import FoundationEssentials
+import Glibc
 import TenonClient
 import TenonCore
 import TenonText
@@ -15,7 +16,9 @@ final class DrillClaim: Sendable {
     struct Record: Codable, Sendable {
         var id = UUID().uuidString.lowercased()
         /// The user, host and process that has started the drill.
-        var owner = "\(NSUserName())@\(ProcessInfo.processInfo.hostName), process \(getpid())"
+        var owner =
+            "\(ProcessInfo.processInfo.userName)@\(ProcessInfo.processInfo.hostName), "
+            + "process \(getpid())"
         var startedAt = Date().formatted(.iso8601)
         var lose: [String]
         var heal: String?
@@ -83,7 +86,8 @@ final class DrillClaim: Sendable {
     private init(_ record: Record, _ client: TenonClient) {
         var record = record
         record.token = UUID().uuidString
-        (self.record, self.client) = (record, client)
+        self.record = record
+        self.client = client
     }
 
     /// Whether `tenon drill finish` has taken the record away.

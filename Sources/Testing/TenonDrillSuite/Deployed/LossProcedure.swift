@@ -56,7 +56,6 @@ struct LossProcedure: Equatable, Sendable {
         throws(InputError) -> Self
     {
         let plain = Self(site: site, lifts: [])
-        guard directory.logic.inForce >= .combining else { return plain }
         let stopped = Set(try plain.stopped(by: loss, in: directory))
         let strict = directory.keyspaces.filter {
             $0.policy.acknowledgement != .majority && stopped.contains($0.name)
@@ -107,7 +106,7 @@ struct LossProcedure: Equatable, Sendable {
             directory.keyspaces[place].lift = .first
         }
         do {
-            let order = directory.forcing(.site(SiteOrder(.drainVoters, site)))
+            let order = DirectoryOrder.forced(.site(SiteOrder(.drainVoters, site)))
             return try directory.rehearsing(order).forecast()
         } catch {
             throw InputError("--switch-over: \(error.message)")

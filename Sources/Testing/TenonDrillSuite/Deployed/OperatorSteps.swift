@@ -44,7 +44,7 @@ struct OperatorSteps: Sendable {
         guard let site = procedure.site else { return }
         let order = SiteOrder(.drainVoters, site)
         drill.progress("draining \(site) with its voters")
-        let version = try await give(try await client.describeAtLeader().forcing(.site(order)))
+        let version = try await give(.forced(.site(order)))
         try await awaitSite(order, after: version) { $0.pending }
         try await lift()
         try await awaitSite(order, after: version) { $0.pending ?? $0.obstacles.first }

@@ -20,8 +20,9 @@ struct TemporaryKeyspace: Sendable {
     let starts: [String]
 
     /// Plans one loaded tablet for each home city of `model`, and at least three tablets.
-    init(like model: Directory.Keyspace, logic: LogicVersion) {
-        let (policy, own) = (model.policy, Bytes(Self.prefix))
+    init(like model: Directory.Keyspace) {
+        let policy = model.policy
+        let own = Bytes(Self.prefix)
         let cities = Set(policy.homes.map(\.city)).sorted()
         starts = (0..<max(3, cities.count)).map { "\(Self.prefix)\($0)/" }
         // The user's load finds its homes again, as far as the limit allows.
@@ -40,7 +41,7 @@ struct TemporaryKeyspace: Sendable {
             reads: policy.reads, acknowledgement: policy.acknowledgement,
             localReadsWithin: policy.localReadsWithin, splitAboveBytes: 0)
         settings.options.onlyIn = model.options.onlyIn
-        if logic >= .aging { settings.options[number: .bytesMax] = Self.bytesMax }
+        settings.options[number: .bytesMax] = Self.bytesMax
     }
 
     /// Returns the tablet of each of the ``starts``.
@@ -112,7 +113,7 @@ struct TemporaryKeyspace: Sendable {
             }
         }
         // A move that keeps the policy comes first, because the planner would undo another one.
-        for order in moves + moves.map(directory.forcing).filter({ !moves.contains($0) })
+        for order in moves + moves.map(DirectoryOrder.forced)
         where (try? await client.direct(order)) != nil {
             return true
         }

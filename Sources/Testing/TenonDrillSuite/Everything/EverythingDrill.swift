@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 import TenonClient
 import TenonLocalCluster
 
@@ -6,30 +6,30 @@ import TenonLocalCluster
 /// all threads. The drill judges only answers, and has no bound for a time.
 ///
 ///     MixedLoad ──▶ MixedCalls ──▶ cluster ◀── MixedFaults
-///                       └──▶ MixedJournal ──▶ MixedModel ──▶ EverythingReport
+///                       └──▶ MixedJournal ──▶ MixedModel ──▶ EverythingFigures
 struct EverythingDrill: OwnLoadDrill {
     let runner: DrillRunner
 
     /// Runs rounds with consecutive seeds, until a round fails.
-    func run() async throws -> DrillResult {
-        var rounds: [EverythingReport.Round] = []
+    func run() async throws -> DrillReport {
+        var rounds: [EverythingFigures.Round] = []
         for number in runner.rounds.indices where rounds.allSatisfy(\.failures.isEmpty) {
             rounds.append(try await runRound(seed: runner.seed &+ UInt64(number)))
         }
-        let report = EverythingReport(rounds: rounds)
-        let result = report.result
+        let figures = EverythingFigures(rounds: rounds)
+        let report = figures.report
         // The negative control must fail by a wrong answer.
-        if runner.isNegativeControl, report.wrongAnswers == 0,
-            let failure = result.summary.failures.first
+        if runner.isNegativeControl, figures.wrongAnswers == 0, let failure = report.failures.first
         {
             throw DrillError("the control has ended without a wrong answer: \(failure)")
         }
-        return result
+        return report
     }
 
-    private func runRound(seed: UInt64) async throws -> EverythingReport.Round {
+    private func runRound(seed: UInt64) async throws -> EverythingFigures.Round {
         runner.progress("seed \(seed): starting an encrypted cluster")
-        let (directory, journal) = ("\(runner.folder)/seed-\(seed)", MixedJournal())
+        let directory = "\(runner.folder)/seed-\(seed)"
+        let journal = MixedJournal(MixedHistory())
         let ending: String? = try await runner.withNewCluster(at: "/seed-\(seed)", nodesMin: 3) {
             cluster in
             do {
@@ -39,8 +39,8 @@ struct EverythingDrill: OwnLoadDrill {
                 return "\(error)"
             }
         }
-        var round = EverythingReport.Round(
-            seed: seed, journal.history, counts: journal.counts, brokenBy: ending)
+        var round = EverythingFigures.Round(
+            seed: seed, journal.history, brokenBy: ending)
         // A node can also race while it stops, so the logs are read last.
         round.failures += try EverythingDrill.sanitizerReports(in: directory)
         if round.failures.isEmpty { try LocalFile.remove(directory) }

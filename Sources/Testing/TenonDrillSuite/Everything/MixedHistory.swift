@@ -76,6 +76,9 @@ struct MixedHistory: Sendable {
     var leases: [Bytes: TimeSpan] = [:]
     /// The version through which both watches are complete.
     var end = Version.newest
+    /// The number of completions of each activity.
+    var counts: [MixedActivity: Int] = [:]
+    var lastTick = 0
 
     /// All keys that a write or a watch has given a value, in order.
     var keys: [Bytes] {

@@ -8,54 +8,32 @@ enum MixedActivity: String, CaseIterable, Sendable {
     case kill, pause, split, merge, keyRotation, replacement
 }
 
-/// Collects the history of a round from all its tasks.
-final class MixedJournal: Sendable {
-    /// The errors that a fault or a slow machine can cause. Any other error is a wrong answer.
-    private static let passing: Set<TenonError.Kind> = [
-        .unavailable, .overloaded, .conflict, .lockLost, .sessionExpired, .cancelled,
-    ]
+/// The journal of a round. Its first problem is the first error that no fault explains.
+typealias MixedJournal = DrillJournal<MixedHistory>
 
-    private struct State {
-        var history = MixedHistory()
-        var tick = 0
-        var counts: [MixedActivity: Int] = [:]
-        var lastError = "none"
-        var wrongError: String?
-    }
-
-    private let state = Locked(State())
-
-    var history: MixedHistory { state.withLock { $0.history } }
+extension MixedJournal {
     /// The number of completions of each activity.
-    var counts: [MixedActivity: Int] { state.withLock { $0.counts } }
-    /// The newest error of any call, which can explain a wait that does not end.
-    var lastError: String { state.withLock { $0.lastError } }
-    /// The first error that no fault explains.
-    var wrongError: String? { state.withLock { $0.wrongError } }
+    var counts: [MixedActivity: Int] { record { $0.counts } }
+    var wrongError: String? { tally.problems.first }
 
     /// Returns a number above all earlier results.
     func nextTick() -> Int {
-        state.withLock {
-            $0.tick += 1
-            return $0.tick
+        record {
+            $0.lastTick += 1
+            return $0.lastTick
         }
     }
 
-    func record(_ change: @Sendable (inout MixedHistory) -> Void) {
-        state.withLock { change(&$0.history) }
-    }
-
-    func count(_ activity: MixedActivity) {
-        state.withLock { $0.counts[activity, default: 0] += 1 }
-    }
+    func count(_ activity: MixedActivity) { record { $0.counts[activity, default: 0] += 1 } }
 
     /// Notes the error of a call.
     func note(_ error: any Error, of work: String) {
+        note("\(work): \(error)", isOutcomeUnknown: (error as? TenonError)?.outcome == .unknown)
+        // A fault or a slow machine can cause these errors. Any other error is a wrong answer.
+        let passing: [TenonError.Kind?] = [
+            .unavailable, .overloaded, .conflict, .lockLost, .sessionExpired, .cancelled,
+        ]
         let kind = error is CancellationError ? .cancelled : (error as? TenonError)?.kind
-        let isWrong = !(kind.map(MixedJournal.passing.contains) ?? false)
-        state.withLock {
-            $0.lastError = "\(work): \(error)"
-            if isWrong, $0.wrongError == nil { $0.wrongError = $0.lastError }
-        }
+        check(passing.contains(kind), "\(work): \(error)")
     }
 }

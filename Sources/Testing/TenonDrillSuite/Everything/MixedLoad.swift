@@ -21,30 +21,23 @@ struct MixedLoad: Sendable {
 
     private var journal: MixedJournal { calls.journal }
 
-    /// Sends calls until the task is cancelled.
-    func run(seed: UInt64) async {
+    /// Runs `body` under the calls, and then cancels the calls in flight.
+    func run<Value>(seed: UInt64, around body: () async throws -> Value) async throws -> Value {
         journal.record { [lease] in $0.leases[MixedKeys.lock] = lease }
-        var seeds = SeededGenerator(seed: seed)
-        await withTaskGroup(of: Void.self) { group in
-            for activity in MixedLoad.steady + [.transfer, .lock, .unknownOutcome] {
-                group.addTask { [seed = seeds.next()] in await repeatCalls(of: activity, seed) }
-            }
+        let activities = MixedLoad.steady + [.transfer, .lock, .unknownOutcome]
+        let pace = DrillLoad.Pace { last, random in
+            let pause = Int.random(in: 0...2 * MixedLoad.pauseMilliseconds, using: &random)
+            return .milliseconds(pause) + min(last, .seconds(1))
         }
-    }
-
-    private func repeatCalls(of activity: MixedActivity, _ seed: UInt64) async {
-        var random = SeededGenerator(seed: seed)
-        while !Task.isCancelled {
-            let begin = ContinuousClock.now
+        return try await DrillLoad.closed(clients: activities.count, seed: seed, pace: pace) {
+            turn in
+            let activity = activities[turn.client]
             do {
-                if try await perform(activity, &random) { journal.count(activity) }
+                if try await perform(activity, &turn.random) { journal.count(activity) }
             } catch {
                 journal.note(error, of: activity.rawValue)
             }
-            let pause = Int.random(in: 0...2 * MixedLoad.pauseMilliseconds, using: &random)
-            try? await Task.sleep(
-                for: .milliseconds(pause) + min(begin.duration(to: .now), .seconds(1)))
-        }
+        }.run(cancellingCalls: true, around: body)
     }
 
     /// Sends one call, and returns whether the call counts as the activity.
@@ -113,7 +106,8 @@ struct MixedLoad: Sendable {
     /// Records the events of all keys, until each tablet has reported its end mark.
     func watch(after start: WatchPosition, inOrder: Bool) async {
         let activity = inOrder ? MixedActivity.watch : .resumedWatch
-        var (position, awaited) = (start, Set(MixedKeys.endMarks))
+        var position = start
+        var awaited = Set(MixedKeys.endMarks)
         while !Task.isCancelled, journal.wrongError == nil {
             do {
                 let watch = try await calls.keyspace.watch(

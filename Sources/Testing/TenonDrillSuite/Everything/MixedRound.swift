@@ -51,16 +51,16 @@ struct MixedRound {
         let watches = [true, false].map { inOrder in
             Task { await load.watch(after: start, inOrder: inOrder) }
         }
-        let callers = Task { [seed] in await load.run(seed: seed) }
-        defer { for task in watches + [callers] { task.cancel() } }
-        try await awaitBackup(of: fill(), by: agent)
-        let firstWrite = stage.journal.nextTick()
-        try await faults.run(progress)
-        try await stage.wait(for: "an unknown outcome") {
-            stage.journal.counts[.unknownOutcome] != nil
+        defer { for task in watches { task.cancel() } }
+        let firstWrite = try await load.run(seed: seed) {
+            try await awaitBackup(of: fill(), by: agent)
+            let firstWrite = stage.journal.nextTick()
+            try await faults.run(progress)
+            try await stage.wait(for: "an unknown outcome") {
+                stage.journal.counts[.unknownOutcome] != nil
+            }
+            return firstWrite
         }
-        callers.cancel()
-        await callers.value
         let end = try await close()
         var random = SeededGenerator(seed: seed)
         let writes = stage.journal.history.writes.filter { $0.ticks.lowerBound > firstWrite }
@@ -132,7 +132,8 @@ struct MixedRound {
                 .unlocked(by: stored)
             let name = "restored-\(stage.journal.nextTick())"
             var options = Restore.Options()
-            (options.version, options.keyspace) = (version, (calls.keyspace.name, name))
+            options.version = version
+            options.keyspace = (calls.keyspace.name, name)
             options.expiry = .skip
             _ = try await Restore(from: target, to: client, options).run()
             return name

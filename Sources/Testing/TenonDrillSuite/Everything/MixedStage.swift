@@ -17,7 +17,9 @@ final class MixedStage {
     let calls: MixedCalls
 
     init(_ cluster: LocalCluster, client: TenonClient, calls: MixedCalls) {
-        (self.cluster, self.client, self.calls) = (cluster, client, calls)
+        self.cluster = cluster
+        self.client = client
+        self.calls = calls
     }
 
     var journal: MixedJournal { calls.journal }
@@ -40,7 +42,8 @@ final class MixedStage {
             }
         }
         if let value { return value }
-        throw DrillError("waited \(seconds) s for \(goal); the last error: \(journal.lastError)")
+        let error = journal.tally.lastError ?? "none"
+        throw DrillError("waited \(seconds) s for \(goal); the last error: \(error)")
     }
 
     /// Repeats `isReached` until it returns true.

@@ -49,7 +49,7 @@ final class DrillCounters: Sendable {
             if lanes[counter].waiting.count < DrillCounters.waitingMax {
                 lanes[counter].waiting.append(due)
             } else {
-                client.recorder.noteUnsent()
+                client.journal.record { $0.unsent += 1 }
             }
             return false
         }
@@ -102,7 +102,7 @@ final class DrillCounters: Sendable {
         for _ in 0..<DrillCounters.attemptsMax {
             if lanes.withLock({ $0[counter].account.known == nil }) {
                 guard case .success(let value)? = await client.get(key, due: due) else {
-                    return client.recorder.noteUnsent()
+                    return client.journal.record { $0.unsent += 1 }
                 }
                 lanes.withLock { $0[counter].account.observe(value) }
             }

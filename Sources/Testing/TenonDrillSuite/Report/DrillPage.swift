@@ -1,4 +1,3 @@
-import Foundation
 import TenonCore
 import TenonDrills
 import TenonReports
@@ -7,49 +6,57 @@ import TenonText
 
 /// The HTML page of a drill: the results first, then the cities, then the circumstances.
 struct DrillPage {
-    let summary: DrillSummary
+    let report: DrillReport
     /// The SHA-256 of the JSON beside the page.
     let jsonDigest: Bytes
     /// Whether the drill sends the digests of its files to an audit log.
     let isAudited: Bool
 
     var html: String {
-        let time = ReportPage.text(of: WallTime(summary.endedAt))
-        let commands = summary.commands.map { command -> [Markup] in
-            ["\(command.role)", "<code>\(command.text)</code>", "\(command.result)"]
+        let time = ReportPage.text(of: report.endedAt)
+        let commands = report.commands.map { command -> [Markup] in
+            ["\(command.role)", "<code>\(command.command)</code>", "\(command.result)"]
         }
-        let checks = summary.checks.map { check -> [Markup] in
-            let badge = ReportPage.badge(
-                check.passed ? "Passed" : "Failed", check.passed ? .good : .bad)
-            return ["\(check.name)", badge, "\(check.detail)"]
+        let checks = report.checks.map { check -> [Markup] in
+            [
+                "\(check.name)", ReportPage.badge(check.verdict.title, check.verdict.tone),
+                "\(check.detail)",
+            ]
         }
-        let notes = summary.notes.map { String($0.trimmingPrefix("note: ")) }
+        var notes = report.notes.map { String($0.trimmingPrefix("note: ")) }
+        if report.rounds.count > 1 {
+            notes.append(
+                "the drawing and the affected nodes are those of the round with the longest pause")
+        }
+        let rounds = ReportTable(
+            ["Round", "Fault", "Target", "Nodes", "RTO", "Longest pause", "Lost writes"],
+            report.rounds)
         return ReportPage.html(
-            kind: "drill report", title: summary.subject,
-            subtitle: "\(time) · drill \(summary.drill)",
+            kind: "drill report", title: report.subject,
+            subtitle: "\(time) · drill \(report.drill)",
             body: [
                 results, ReportPage.section("Writes during the drill", drawing),
-                ReportPage.section("Cluster", identity, summary.cluster?.table.markup ?? ""),
+                ReportPage.section("Cluster", identity, report.cluster?.table.markup ?? ""),
                 ReportPage.section(
                     "Commands", ReportTable.markup(["Step", "Command", "Result"], commands)),
                 ReportPage.section(
                     "Checks", ReportTable.markup(["Check", "Result", "Detail"], checks)),
-                ReportPage.section("Rounds", summary.rounds.markup),
+                ReportPage.section("Rounds", rounds.markup),
                 ReportPage.section("Run", circumstances),
                 ReportPage.section("Limits of this evidence", ReportPage.list(notes)),
             ], footer: footer)
     }
 
     private var results: Markup {
-        let (tone, sentence): (ReportPage.Tone, String) =
-            switch summary.verdict {
-            case .passed where summary.lost > 0:
-                (.good, "Writes were lost, but only inside the window that the recovery announced.")
-            case .passed: (.good, "No acknowledged write was lost, and no check has failed.")
-            case .failed: (.bad, "The drill has failed for these reasons:")
-            case .inconclusive: (.warn, "The drill proves nothing, and must be repeated:")
+        let sentence =
+            switch report.verdict {
+            case .passed where report.lost ?? 0 > 0:
+                "Writes were lost, but only inside the window that the recovery announced."
+            case .passed: "No acknowledged write was lost, and no check has failed."
+            case .failed: "The drill has failed for these reasons:"
+            case .inconclusive: "The drill proves nothing, and must be repeated:"
             }
-        let figures = summary.figures.map { figure -> Markup in
+        let figures = report.headlines.map { figure -> Markup in
             let tone: String = figure.isBad ? "bad" : ""
             return """
                 <p>\(figure.name) <b class="\(tone)">\(figure.value)</b>
@@ -57,20 +64,20 @@ struct DrillPage {
                 """
         }
         return """
-            <div class="verdict \(tone.rawValue)">
-            <strong>\(summary.verdict.rawValue.capitalized)</strong>
-            <p>\(sentence)</p>\(ReportPage.list(summary.failures))</div>
+            <div class="verdict \(report.verdict.tone.rawValue)">
+            <strong>\(report.verdict.title)</strong>
+            <p>\(sentence)</p>\(ReportPage.list(report.failures))</div>
             <div class="figures">\(figures)</div>
             """
     }
 
     private var drawing: Markup {
-        guard summary.timeLine != nil else { return "" }
-        return "<div class=\"scroll\" tabindex=\"0\">\(DrillPicture(summary: summary).inline)</div>"
+        guard report.timeLine != nil else { return "" }
+        return "<div class=\"scroll\" tabindex=\"0\">\(DrillPicture(report: report).inline)</div>"
     }
 
     private var identity: Markup {
-        guard let cluster = summary.cluster else { return "" }
+        guard let cluster = report.cluster else { return "" }
         return ReportPage.facts(
             [
                 ("Identifier", cluster.id), ("Releases", cluster.releasesText),
@@ -80,15 +87,15 @@ struct DrillPage {
 
     private var circumstances: Markup {
         let own: [(String, String?)] = [
-            ("Start", summary.startedAt.map { ReportPage.text(of: WallTime($0)) }),
-            ("End", ReportPage.text(of: WallTime(summary.endedAt))),
+            ("Start", report.startedAt.map { ReportPage.text(of: $0) }),
+            ("End", ReportPage.text(of: report.endedAt)),
             ("Program", "tenon \(Release.version)"),
-            ("Affected nodes", summary.lostNodes.joined(separator: ", ")),
-            ("Stale reads", summary.stale.map { "\($0)" }),
+            ("Affected nodes", report.lostNodes.joined(separator: ", ")),
+            ("Stale reads", report.stale.map { "\($0)" }),
         ]
         return ReportPage.facts(
             own.map { ($0, $1 ?? "") }.filter { !$0.1.isEmpty }
-                + summary.facts.map { ($0.name, $0.value) })
+                + report.facts.map { ($0.name, $0.value) })
     }
 
     private var footer: Markup {
@@ -103,10 +110,11 @@ struct DrillPage {
     }
 }
 
-extension DrillSummary {
+extension DrillReport {
     /// The four results with which the page and the picture begin.
-    var figures: [(name: String, value: String, note: String, isBad: Bool)] {
+    var headlines: [(name: String, value: String, note: String, isBad: Bool)] {
         func text(_ seconds: Double?) -> String { seconds.map(Self.text(seconds:)) ?? "–" }
+        let lost = lost ?? 0
         let missing = "not measured"
         let point = lost == 0 ? "no data was lost" : "or more of the writes"
         let bound = gapBoundSeconds.map { "the bound is \(text($0))" } ?? "between two writes"
@@ -120,8 +128,8 @@ extension DrillSummary {
                 lost > 0
             ),
             (
-                "Lost writes", acknowledged + lost == 0 ? "–" : "\(lost)",
-                acknowledged + lost == 0 ? missing : "of \(acknowledged) acknowledged", lost > 0
+                "Lost writes", checkedWrites + lost == 0 ? "–" : "\(lost)",
+                checkedWrites + lost == 0 ? missing : "of \(checkedWrites) acknowledged", lost > 0
             ),
             (
                 "Longest pause", text(gapSeconds), gapSeconds == nil ? missing : bound,
@@ -129,10 +137,17 @@ extension DrillSummary {
             ),
         ]
     }
+}
 
-    /// Returns a time such as `0.84 s`. A time above zero never reads as zero.
-    static func text(seconds: Double) -> String {
-        let digits = seconds == seconds.rounded() ? 0 : seconds < 0.1 ? 3 : seconds < 10 ? 2 : 1
-        return String(format: "%.\(digits)f s", seconds)
+extension DrillVerdict {
+    /// The verdict as the first word of a heading.
+    var title: String { rawValue.prefix(1).uppercased() + rawValue.dropFirst() }
+
+    fileprivate var tone: ReportPage.Tone {
+        switch self {
+        case .passed: .good
+        case .failed: .bad
+        case .inconclusive: .warn
+        }
     }
 }

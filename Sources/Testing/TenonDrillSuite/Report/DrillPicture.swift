@@ -1,10 +1,9 @@
-import Foundation
 import TenonDrills
 import TenonReports
 
-/// The SVG drawing of a drill, with one row for each city. Equal summaries give equal drawings.
+/// The SVG drawing of a drill, with one row for each city. Equal reports give equal drawings.
 struct DrillPicture {
-    let summary: DrillSummary
+    let report: DrillReport
 
     private static let width = 860
     /// The horizontal extent of the bars.
@@ -19,15 +18,16 @@ struct DrillPicture {
 
     /// The results and the rows, as a file of its own.
     var file: String {
-        let colour = summary.verdict == .passed ? Self.ink.good : Self.ink.bad
+        let colour = report.verdict == .passed ? Self.ink.good : Self.ink.bad
         var head = [
-            label(cut(summary.subject, to: 60), 0, 22, size: 20, isBold: true),
+            label(cut(report.subject, to: 60), 0, 22, size: 20, isBold: true),
             label(
-                summary.verdict.rawValue.capitalized, Self.bars.upperBound, 22, size: 20, colour,
+                report.verdict.title, Self.bars.upperBound, 22, size: 20, colour,
                 isBold: true, anchor: "end"),
         ]
-        for (place, figure) in summary.figures.enumerated() {
-            let (left, colour) = (place * 220, figure.isBad ? Self.ink.bad : Self.ink.text)
+        for (place, figure) in report.headlines.enumerated() {
+            let left = place * 220
+            let colour = figure.isBad ? Self.ink.bad : Self.ink.text
             head += [
                 label(figure.name, left, 58),
                 label(figure.value, left, 87, size: 26, colour, isBold: true),
@@ -44,18 +44,19 @@ struct DrillPicture {
 
     /// The cities with keys of the drill, and then the other cities.
     private var cities: [String] {
-        let loaded = summary.timeLine?.rows.map(\.city) ?? []
-        let all = Set(summary.cluster?.nodes.compactMap(\.city) ?? [])
+        let loaded = report.timeLine?.rows.map(\.city) ?? []
+        let all = Set(report.cluster?.nodes.compactMap(\.city) ?? [])
         return all.isDisjoint(with: loaded) ? loaded : loaded + all.subtracting(loaded).sorted()
     }
 
     private var bottom: Int { Self.top + cities.count * Self.rowHeight }
-    private var rowsHeight: Int { summary.timeLine == nil ? 0 : bottom + 54 }
+    private var rowsHeight: Int { report.timeLine == nil ? 0 : bottom + 54 }
 
     private var rows: [Markup] {
-        guard let line = summary.timeLine else { return [] }
-        let (from, to) = (position(0), position(line.repairedAt))
-        let fault = "Fault, \(DrillSummary.text(seconds: line.repairedAt))"
+        guard let line = report.timeLine else { return [] }
+        let from = position(0)
+        let to = position(line.repairedAt)
+        let fault = "Fault, \(DrillReport.text(seconds: line.repairedAt))"
         var parts = [
             box(from, 0, to - from, bottom, Self.fill.fault),
             box(from, 0, 1, bottom, Self.ink.note),
@@ -79,9 +80,9 @@ struct DrillPicture {
 
     /// Names the part of a city's nodes that the fault has hit.
     private func fate(of city: String) -> String {
-        let nodes = summary.cluster?.nodes.filter { $0.city == city } ?? []
+        let nodes = report.cluster?.nodes.filter { $0.city == city } ?? []
         guard !nodes.isEmpty else { return "" }
-        let down = nodes.count { summary.lostNodes.contains($0.name) }
+        let down = nodes.count { report.lostNodes.contains($0.name) }
         if down == nodes.count { return "whole city hit" }
         return down == 0 ? "not hit" : "\(down) of \(nodes.count) nodes hit"
     }
@@ -97,7 +98,7 @@ struct DrillPicture {
             let left = min(start + 4, Self.width - 100)
             guard labelled.allSatisfy({ abs($0 - left) > 100 }) else { continue }
             labelled.append(left)
-            let text = "paused \(DrillSummary.text(seconds: pause.seconds))"
+            let text = "paused \(DrillReport.text(seconds: pause.seconds))"
             parts.append(label(text, left, top + 39, Self.ink.bad))
         }
         let ends = row.leaders.dropFirst().map { position($0.at) } + [Self.bars.upperBound]
@@ -129,8 +130,9 @@ struct DrillPicture {
     }
 
     private var legend: [Markup] {
-        let (left, top) = (Self.bars.lowerBound, bottom + 36)
-        let hasLeaders = summary.timeLine?.rows.contains { !$0.leaders.isEmpty } == true
+        let left = Self.bars.lowerBound
+        let top = bottom + 36
+        let hasLeaders = report.timeLine?.rows.contains { !$0.leaders.isEmpty } == true
         let served = "writes are acknowledged" + (hasLeaders ? " by the named leader" : "")
         return [
             box(left, top, 12, 12, Self.fill.paused),
@@ -141,7 +143,7 @@ struct DrillPicture {
     }
 
     private func position(_ time: Double) -> Int {
-        let span = summary.timeLine?.span ?? 0..<1
+        let span = report.timeLine?.span ?? 0..<1
         let share = (time - span.lowerBound) / max(0.001, span.seconds)
         return Self.bars.lowerBound + Int(Double(Self.bars.count) * min(1, max(0, share)))
     }
@@ -149,13 +151,13 @@ struct DrillPicture {
     // MARK: Elements
 
     private func svg(width: Int, height: Int, _ parts: [Markup]) -> Markup {
-        let pauses = (summary.timeLine?.rows ?? []).map { row in
+        let pauses = (report.timeLine?.rows ?? []).map { row in
             let longest = row.pauses.first.map {
-                "paused " + DrillSummary.text(seconds: $0.seconds)
+                "paused " + DrillReport.text(seconds: $0.seconds)
             }
             return "\(row.city): \(longest ?? "no pause")"
         }
-        let description: String = ([summary.subject] + pauses).joined(separator: ". ")
+        let description: String = ([report.subject] + pauses).joined(separator: ". ")
         return """
             <svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 \(width) \(height)" \
             width="\(width)" height="\(height)" font-family="Inter, system-ui, sans-serif" \

@@ -15,7 +15,9 @@ extension DrillVerdict {
     ///   - unpaused: the same round without the pauses of the machine.
     ///   - mayLose: whether the drill allows losses within a stated window.
     ///   - isSpoiled: whether the round is a negative control with a ``spoilingPause``.
-    init(measured: DrillReport.Round, unpaused: DrillReport.Round, mayLose: Bool, isSpoiled: Bool) {
+    init(
+        measured: RoundsFigures.Round, unpaused: RoundsFigures.Round, mayLose: Bool, isSpoiled: Bool
+    ) {
         let isLateByPause =
             RoundJudgement.isHandoverLate(measured) && !RoundJudgement.isHandoverLate(unpaused)
         if measured.hasWrongData(mayLose: mayLose) {
@@ -37,7 +39,7 @@ extension DrillVerdict {
     }
 }
 
-extension DrillReport.Round {
+extension RoundsFigures.Round {
     /// Whether the round has a lost write, a stale read or a broken history.
     func hasWrongData(mayLose: Bool) -> Bool {
         (mayLose ? lostOutsideWindow ?? lost : lost) > 0 || stale > 0
@@ -60,7 +62,7 @@ extension DrillReport.Round {
     }
 }
 
-extension [DrillReport.Round] {
+extension [RoundsFigures.Round] {
     /// Whether the last of these attempts needs a repetition. After a failure, no repetition can
     /// change the verdict of the drill.
     var needsRepetition: Bool {

@@ -78,14 +78,13 @@ public struct Drill: Sendable {
         defer { for proxy in proxies { proxy.stop() } }
         var configuration = cluster.clientConfiguration
         configuration.timeout = Drill.timeout
-        let failures = Failures()
         let probe = try PauseProbe(in: cluster.directory)
         defer { probe.stop() }
         let start = DrillClock.now
         let faultStart = try await withTenonClient(
             endpoints: proxies.map(\.address), configuration: configuration
         ) { client in
-            try await run(client.keyspace("default"), on: cluster, traffic, failures)
+            try await run(client.keyspace("default"), on: cluster, traffic)
         }
         let end = DrillClock.now
         let operations = traffic.operations()
@@ -93,28 +92,30 @@ public struct Drill: Sendable {
         let contents = try await cluster.withClient { client in
             try await client.keyspace("default").contents(of: keys)
         }
+        let tally = traffic.journal.tally
         return Report(
             operations, contents: contents, span: start..<end, faultStart: faultStart,
-            acknowledgedWrites: traffic.acknowledgedWrites, failedOperations: failures.count,
+            acknowledgedWrites: traffic.acknowledgedWrites,
+            failedOperations: tally.refused + tally.unknown,
             pauses: probe.pauses(since: start))
     }
 
     /// Runs the load and the fault at the same time. Returns the time at which the fault began.
     private func run(
-        _ keyspace: Keyspace, on cluster: LocalCluster, _ traffic: TrafficHistory,
-        _ failures: Failures
+        _ keyspace: Keyspace, on cluster: LocalCluster, _ traffic: TrafficHistory
     ) async throws -> Instant {
         let isOver = StopFlag()
+        let calls = DrillLoad.closed(clients: clients, pace: .pausing(Drill.pause)) { _ in
+            try await traffic.journal.attempt { try await load(keyspace) }
+        }
         return try await withThrowingTaskGroup(of: Instant?.self) { group in
-            for _ in 0..<clients {
-                group.addTask {
-                    try await repeatLoad(on: keyspace, until: isOver, failures)
-                    return nil
-                }
+            group.addTask {
+                try await calls.run(until: isOver)
+                return nil
             }
             group.addTask {
                 defer { isOver.set() }
-                return try await injectFault(into: cluster, traffic, failures)
+                return try await injectFault(into: cluster, traffic)
             }
             var faultStart = Instant.zero
             // The first error cancels the other tasks.
@@ -123,24 +124,10 @@ public struct Drill: Sendable {
         }
     }
 
-    private func repeatLoad(
-        on keyspace: Keyspace, until isOver: StopFlag, _ failures: Failures
-    ) async throws {
-        while !isOver.isSet {
-            do {
-                try await load(keyspace)
-            } catch let error as TenonError {
-                failures.add(error)
-            }
-            // This sleep sets the pace of the client.
-            try await Task.sleep(for: Drill.pause)
-        }
-    }
-
     /// Waits for the first write, injects the fault, and waits for a write after the fault. Returns
     /// the time at which the fault began.
     private func injectFault(
-        into cluster: LocalCluster, _ traffic: TrafficHistory, _ failures: Failures
+        into cluster: LocalCluster, _ traffic: TrafficHistory
     ) async throws -> Instant {
         let isWorking = try await Polling.holds(within: Drill.firstWriteTime, every: Drill.pause) {
             traffic.acknowledgedWrites > 0
@@ -148,7 +135,7 @@ public struct Drill: Sendable {
         guard isWorking else {
             throw DrillError(
                 "the load wrote nothing within \(TimeSpan(Drill.firstWriteTime).text)"
-                    + (failures.last.map { "; its last error: \($0)" } ?? ""))
+                    + (traffic.journal.tally.lastError.map { "; its last error: \($0)" } ?? ""))
         }
         try await Task.sleep(for: Drill.calmTime)
         let start = DrillClock.now
@@ -168,14 +155,4 @@ package struct DrillError: Error, CustomStringConvertible {
     package let description: String
 
     package init(_ description: String) { self.description = description }
-}
-
-/// Counts the failed operations of the load, and keeps the last error.
-private final class Failures: Sendable {
-    private let state = Locked<(count: Int, last: TenonError?)>((0, nil))
-
-    var count: Int { state.withLock { $0.count } }
-    var last: TenonError? { state.withLock { $0.last } }
-
-    func add(_ error: TenonError) { state.withLock { $0 = ($0.count + 1, error) } }
 }

@@ -47,12 +47,13 @@ package final class TrafficHistory: Sendable {
         var open: [WriteID: TrackedWrite] = [:]
         /// Writes with an outcome. Answers to their other attempts tell nothing new.
         var settled: Set<WriteID> = []
-        var operations: [HistoryOperation] = []
         var acknowledgedWrites = 0
         /// The latest time at which an acknowledged write was sent first.
         var latestSuccess = Instant.zero
     }
 
+    /// The operations that have an outcome.
+    let journal = DrillJournal<[HistoryOperation]>([])
     private let state = Locked(State())
 
     /// The number of writes that the nodes acknowledged. A transaction counts as one write.
@@ -76,7 +77,7 @@ package final class TrafficHistory: Sendable {
     func operations() -> [HistoryOperation] {
         state.withLock { state in
             let unknown = state.open.values.flatMap(\.unknownOperations)
-            return (state.operations + unknown).sorted { $0.sentAt < $1.sentAt }
+            return (journal.history + unknown).sorted { $0.sentAt < $1.sentAt }
         }
     }
 }
@@ -161,14 +162,14 @@ extension TrafficHistory {
     ) {
         state.withLock { state in
             guard let read = state.reads.removeValue(forKey: question) else { return }
-            for (key, value) in zip(read.keys, values) {
-                state.operations.append(
-                    HistoryOperation(
-                        worker: question.connection, sentAt: read.sentAt, answeredAt: now,
-                        action: .get(key: key), result: .ok,
-                        read: value == nil ? .absent : .value(Bytes()), version: value?.version,
-                        at: .init(tablet: point.tablet, version: point.version)))
+            let operations = zip(read.keys, values).map { key, value in
+                HistoryOperation(
+                    worker: question.connection, sentAt: read.sentAt, answeredAt: now,
+                    action: .get(key: key), result: .ok,
+                    read: value == nil ? .absent : .value(Bytes()), version: value?.version,
+                    at: .init(tablet: point.tablet, version: point.version))
             }
+            journal.record { $0 += operations }
         }
     }
 
@@ -182,7 +183,7 @@ extension TrafficHistory {
             else { return }
             state.open[id] = nil
             state.settled.insert(id)
-            state.operations += operations
+            journal.record { $0 += operations }
             guard operations.contains(where: \.isApplied) else { return }
             state.acknowledgedWrites += 1
             state.latestSuccess = max(state.latestSuccess, write.sentAt)

@@ -14,8 +14,10 @@ package final class StopFlag: Sendable {
     ///
     /// A cancellation does not reach `work`, so a load also runs while `body` cleans up. If both
     /// fail, the error of `body` is the cause.
+    ///
+    /// - Parameter cancelling: whether the end of `body` also cancels `work`.
     package static func running<Value>(
-        _ work: @escaping @Sendable (StopFlag) async throws -> Void,
+        _ work: @escaping @Sendable (StopFlag) async throws -> Void, cancelling: Bool = false,
         around body: () async throws -> Value
     ) async throws -> Value {
         let flag = StopFlag()
@@ -23,6 +25,7 @@ package final class StopFlag: Sendable {
         let result: Result<Value, any Error>
         do { result = .success(try await body()) } catch { result = .failure(error) }
         flag.set()
+        if cancelling { task.cancel() }
         let ending = await task.result
         let value = try result.get()
         try ending.get()

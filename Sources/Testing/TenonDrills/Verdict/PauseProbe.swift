@@ -1,4 +1,4 @@
-import Foundation
+import FoundationEssentials
 import Glibc
 package import TenonCore
 import TenonLocalCluster
@@ -31,8 +31,8 @@ package final class PauseProbe: Sendable {
             throw ClusterError.system(call: "create", path: path, message: message)
         }
         _ = unsafe unlink(path)
-        Thread.detachNewThread { self.watch(.scheduler) {} }
-        Thread.detachNewThread {
+        BackgroundThread.run { self.watch(.scheduler) {} }
+        BackgroundThread.run {
             let block = [UInt8](repeating: 1, count: PauseProbe.blockBytes)
             // A failed write is no pause, so the error excuses nothing.
             self.watch(.disk) {

@@ -1,6 +1,7 @@
 internal import TenonChecker
 internal import TenonCore
 internal import TenonNode
+internal import TenonNodeSettings
 internal import TenonStore
 internal import TenonWire
 

@@ -1,6 +1,9 @@
 internal import TenonCore
+internal import TenonDataDirectory
 internal import TenonDirectory
 internal import TenonNode
+internal import TenonNodeLoop
+internal import TenonReplica
 internal import TenonStore
 internal import TenonWire
 

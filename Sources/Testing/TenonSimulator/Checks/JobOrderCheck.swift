@@ -1,5 +1,5 @@
 internal import TenonCore
-internal import TenonNode
+internal import TenonNodeLoop
 
 /// Checks that the jobs of a lane change each folder in the order in which the node started them.
 ///

@@ -1,6 +1,9 @@
 internal import TenonCore
+internal import TenonDataDirectory
 internal import TenonLog
 internal import TenonNode
+internal import TenonPeerWire
+internal import TenonPeers
 
 /// The durable memories of peers in the log of one disk (Rule I2).
 ///
@@ -12,9 +15,6 @@ struct MemoryShadow {
 
     /// The memories and the objections, by their keys in the log.
     private var durable: [UInt64: PeerMemory] = [:]
-    /// Whether the process has written an objection in place of a memory, as older logic versions
-    /// demand.
-    private var isMixed = false
     private var nextComparison = Instant.zero
 
     init() {}
@@ -48,10 +48,7 @@ struct MemoryShadow {
     {
         let peers = hosts.lazy.map { UInt64($0.nodeID.rawValue) }
         let objections = peers.map { $0 | PeerRegistry.objectionBit }
-        if node.identity.logicVersion < .combining {
-            isMixed = isMixed || objections.contains { node.probeMemory(underKey: $0) != nil }
-        }
-        guard now >= nextComparison, !isMixed, node.probeIsLogDrained else { return nil }
+        guard now >= nextComparison, node.probeIsLogDrained else { return nil }
         nextComparison = now + Self.interval
         for key in Array(peers) + objections {
             let (held, saved) = (node.probeMemory(underKey: key), durable[key])

@@ -1,6 +1,7 @@
 internal import TenonCore
 internal import TenonNode
 internal import TenonRaft
+internal import TenonReplica
 
 /// Identifies one replica of a tablet on a node.
 struct ReplicaPlace: Hashable {

@@ -1,7 +1,9 @@
 internal import TenonCore
+internal import TenonDataDirectory
 package import TenonLog
 internal import TenonNode
 internal import TenonRaft
+internal import TenonReplica
 
 /// Checks of the records that a node writes to its log, and of the records that a restart finds.
 extension StepChecker {

@@ -1,6 +1,6 @@
 internal import TenonCore
-internal import TenonNode
 internal import TenonRaft
+internal import TenonReplica
 
 /// Checks of the step from one configuration to the next. All other checks believe the
 /// configuration that they find.

@@ -1,6 +1,9 @@
 internal import TenonCore
 internal import TenonNode
+internal import TenonNodeLoop
+internal import TenonPeerWire
 internal import TenonRaft
+internal import TenonReplica
 internal import TenonWire
 
 /// Checks of the messages that a node sends: each promise must already be on the node's disk.

@@ -1,6 +1,8 @@
 internal import TenonCore
 internal import TenonNode
+internal import TenonNodeSettings
 internal import TenonRaft
+internal import TenonReplica
 internal import TenonWire
 
 /// Checks of one replica after a turn, against its previous state and ``TabletTruth``.

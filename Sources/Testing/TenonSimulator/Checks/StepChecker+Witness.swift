@@ -1,6 +1,7 @@
 internal import TenonCore
 internal import TenonNode
 internal import TenonRaft
+internal import TenonReplica
 
 /// The check of the entries that a witness drops (Rule C7).
 extension StepChecker {

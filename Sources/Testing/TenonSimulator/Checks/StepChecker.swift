@@ -1,7 +1,10 @@
 package import TenonCore
 internal import TenonLog
-package import TenonNode
+internal import TenonNode
+package import TenonNodeLoop
+internal import TenonPeers
 internal import TenonRaft
+internal import TenonReplica
 internal import TenonStore
 internal import TenonWire
 
@@ -188,7 +191,7 @@ package final class StepChecker: ClusterObserver {
 
     package func ended(_ host: SimulatedHost, isPowerCut: Bool) {
         note(host, 2, isPowerCut ? "loses power" : "ends (\(host.endReason ?? "killed"))")
-        let wasRemoved = host.endReason?.contains("was removed from the cluster") ?? false
+        let wasRemoved = host.hasEndedAsRemoved
         if let reason = host.endReason, !failing.contains(host.id), !isStranger(host), !wasRemoved {
             fail(.noFalseEnd, "\(host.name) ended: \(reason)")
         }

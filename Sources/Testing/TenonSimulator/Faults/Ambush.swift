@@ -1,6 +1,7 @@
 internal import TenonCore
 internal import TenonNode
 internal import TenonRaft
+internal import TenonReplica
 
 /// Waits for the most critical moment of a membership change: a leader has just left a joint
 /// configuration.

@@ -1,4 +1,5 @@
 internal import TenonCore
+internal import TenonDataDirectory
 internal import TenonDirectory
 internal import TenonNode
 internal import TenonWire
@@ -257,7 +258,7 @@ final class ClusterOperator {
         guard let directory, directory.version >= newestVersion else { return }
         newestVersion = directory.version
         for host in cluster.hosts where host.nodeID != NodeID(0) {
-            let wasRemoved = host.endReason?.contains("was removed from the cluster") ?? false
+            let wasRemoved = host.hasEndedAsRemoved
             let isMissing = directory.version > .zero && directory.node(host.nodeID) == nil
             guard wasRemoved || isMissing else { continue }
             cluster.reuse(Int(host.id.rawValue))

@@ -1,6 +1,5 @@
 internal import TenonCore
 internal import TenonDirectory
-internal import TenonNode
 internal import TenonWire
 
 /// A client that requests a long value many times over one connection, and reads no answer.

@@ -1,6 +1,7 @@
 internal import TenonCore
 internal import TenonDirectory
 internal import TenonNode
+internal import TenonNodeLoop
 internal import TenonWire
 
 extension Check {

@@ -1,6 +1,5 @@
 internal import TenonCore
 internal import TenonDirectory
-internal import TenonNode
 internal import TenonWire
 
 /// A program that writes many long values to all tablets, as fast as the cluster accepts them.

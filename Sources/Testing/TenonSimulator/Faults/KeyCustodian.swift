@@ -1,5 +1,6 @@
 internal import TenonCore
 internal import TenonNode
+internal import TenonNodeLoop
 internal import TenonWire
 
 /// Turns encryption on during a run, and then keeps changing keys until the faults end.

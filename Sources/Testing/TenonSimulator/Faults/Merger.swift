@@ -1,6 +1,5 @@
 internal import TenonCore
 internal import TenonDirectory
-internal import TenonNode
 internal import TenonWire
 
 /// An operator who merges and splits tablets during the whole load, so that the faults of a run

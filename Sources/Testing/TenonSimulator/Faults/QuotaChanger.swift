@@ -1,5 +1,6 @@
 internal import TenonCore
 internal import TenonNode
+internal import TenonNodeLoop
 internal import TenonWire
 
 /// Changes the quota of the default keyspace during the load. Requests then wait in the nodes, or

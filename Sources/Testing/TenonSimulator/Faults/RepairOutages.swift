@@ -1,6 +1,7 @@
 internal import TenonCore
 internal import TenonNode
 internal import TenonRaft
+internal import TenonReplica
 internal import TenonWire
 
 /// Keeps one node after another away until its repair has reached a drawn step, and then brings the

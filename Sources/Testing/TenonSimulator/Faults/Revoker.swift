@@ -1,5 +1,6 @@
 internal import TenonCore
 internal import TenonNode
+internal import TenonPeerWire
 internal import TenonRaft
 internal import TenonWire
 

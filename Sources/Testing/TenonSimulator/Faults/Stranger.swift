@@ -1,6 +1,10 @@
 internal import TenonCore
+internal import TenonDataDirectory
 internal import TenonNode
+internal import TenonPeerWire
+internal import TenonPeers
 internal import TenonRaft
+internal import TenonReplica
 internal import TenonWire
 
 /// A peer that uses the protocol correctly, but sends false information. Examples are a node of

@@ -1,5 +1,6 @@
 internal import TenonCore
 internal import TenonNode
+internal import TenonNodeSettings
 internal import TenonWire
 
 /// An operator who finishes an upgrade during the load, so that the nodes change their logic
@@ -21,7 +22,8 @@ final class Upgrader {
         for (host, adjust) in zip(cluster.hosts, adjustments) {
             host.adjust = {
                 adjust?(&$0)
-                $0.logicVersions = .first...LogicVersion(LogicVersion.newest.rawValue - 1)
+                $0.clusterVersions =
+                    .oldestLive...ClusterVersion(ClusterVersion.newest.rawValue - 1)
             }
         }
     }

@@ -1,5 +1,6 @@
 internal import TenonCore
 internal import TenonNode
+internal import TenonNodeLoop
 internal import TenonWire
 
 /// Records the borders and the features that a cluster has really had, whatever its setting is.

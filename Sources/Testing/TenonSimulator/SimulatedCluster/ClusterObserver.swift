@@ -1,6 +1,6 @@
 package import TenonCore
 package import TenonLog
-package import TenonNode
+package import TenonNodeLoop
 
 /// Observes every step of a simulated cluster, and changes nothing.
 package protocol ClusterObserver: AnyObject {

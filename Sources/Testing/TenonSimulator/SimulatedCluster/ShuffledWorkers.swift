@@ -1,5 +1,5 @@
 internal import TenonCore
-internal import TenonNode
+internal import TenonReplica
 
 /// Runs the tasks of a node's workers one after another, in a random order.
 ///

@@ -2,6 +2,7 @@ internal import TenonChecker
 package import TenonCore
 internal import TenonDispatch
 internal import TenonNode
+internal import TenonNodeLoop
 package import TenonWire
 
 /// The result of a call of a ``SimulatedClient``.

@@ -1,4 +1,5 @@
 internal import TenonCore
+internal import TenonDataDirectory
 internal import TenonNode
 package import TenonWire
 

@@ -1,5 +1,8 @@
 package import TenonCore
+internal import TenonDataDirectory
 internal import TenonNode
+internal import TenonNodeLoop
+internal import TenonNodeSettings
 package import TenonWire
 
 /// Nodes that join and leave, as if an operator ran the commands.
@@ -50,8 +53,8 @@ extension SimulatedCluster {
     }
 
     /// Opens the data folder of a machine, or creates it.
-    func openFolder(of host: SimulatedHost) throws -> NodeFolder {
-        try NodeFolder.open(
+    func openFolder(of host: SimulatedHost) throws -> DataDirectory {
+        try DataDirectory.open(
             fileSystem: host.disk, directory: SimulatedHost.directory,
             configuration: configuration(of: host), generator: &generator)
     }

@@ -1,6 +1,9 @@
 internal import TenonCore
+internal import TenonDataDirectory
 internal import TenonLog
 internal import TenonNode
+internal import TenonNodeLoop
+internal import TenonNodeSettings
 internal import TenonWire
 
 /// Starts nodes and performs the effects of their turns. `NodeDriver` in TenonServer does the same
@@ -14,6 +17,7 @@ extension SimulatedCluster {
         let host = host(node)
         precondition(host.process == nil, "\(host.name) runs already")
         host.endReason = nil
+        host.hasEndedAsRemoved = false
         host.isDark = false
         do {
             host.process = try open(host)
@@ -106,7 +110,10 @@ extension SimulatedCluster {
         for operation in effects.slowOperations {
             process.host.slowOperations = process.host.slowOperations.suffix(15) + [operation]
         }
-        if let reason = effects.halt { return halt(process, reason) }
+        if let reason = effects.halt {
+            process.host.hasEndedAsRemoved = effects.isRemoved
+            return halt(process, reason)
+        }
         if let work = effects.logWork { start(work, process) }
         for output in effects.peerOutput {
             let isUninformed = hosts.contains { $0.missesRules && $0.nodeID == output.node }

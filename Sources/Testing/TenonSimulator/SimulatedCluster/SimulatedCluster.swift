@@ -1,7 +1,9 @@
 package import TenonCore
+internal import TenonDataDirectory
 package import TenonKV
 package import TenonLog
-package import TenonNode
+internal import TenonNode
+package import TenonNodeSettings
 package import TenonStore
 internal import TenonWire
 

@@ -1,6 +1,9 @@
 package import TenonCore
+internal import TenonDataDirectory
 internal import TenonLog
 package import TenonNode
+internal import TenonNodeLoop
+package import TenonNodeSettings
 package import TenonWire
 
 /// A machine of a ``SimulatedCluster``. The disk remains when the process ends.
@@ -22,6 +25,8 @@ package final class SimulatedHost {
     var isDark = false
     /// The reason why the last process ended by itself, or could not start.
     package internal(set) var endReason: String?
+    /// Whether the last process ended because its node was removed from the cluster.
+    var hasEndedAsRemoved = false
     /// The messages of all processes of this machine to the operator.
     package internal(set) var notices: [Notice] = []
     /// The last 16 slow operations.
@@ -80,7 +85,7 @@ package final class SimulatedProcess {
     package let node: Node
     let log: Log
     /// The open data folder, which holds the lock of the folder.
-    let folder: NodeFolder
+    let folder: DataDirectory
     var isTurnScheduled = false
     var timerDue = Instant.distantFuture
     /// The log work that has been ordered and not performed.
@@ -97,7 +102,7 @@ package final class SimulatedProcess {
     var clientLinks: [ConnectionID: ClientLink] = [:]
     var nextConnection: UInt64 = 1
 
-    init(host: SimulatedHost, node: Node, log: Log, folder: NodeFolder) {
+    init(host: SimulatedHost, node: Node, log: Log, folder: DataDirectory) {
         self.host = host
         self.node = node
         self.log = log

@@ -44,7 +44,7 @@ package final class SimulatedKeyService: KeyProvider, @unchecked Sendable {
         return present
     }
 
-    package func exposures(dataFolder: String) -> [String] { [] }
+    package func exposures(dataDirectory: String) -> [String] { [] }
 
     private func mask(_ bytes: Bytes, _ master: UInt8) throws(MasterKeyError) -> Bytes {
         guard !isAway else { throw MasterKeyError("the key service is away", isTemporary: true) }

@@ -1,5 +1,7 @@
 internal import TenonCore
+internal import TenonDataDirectory
 internal import TenonNode
+internal import TenonNodeLoop
 internal import TenonWire
 
 /// A connection that `from` opens to `to`, and on which only `from` sends messages. Frames arrive

@@ -2,6 +2,7 @@ package import TenonCore
 internal import TenonKV
 import TenonLog
 internal import TenonNode
+internal import TenonNodeSettings
 internal import TenonStore
 
 /// A named kind of run: the cluster, its load, and the faults that can happen.

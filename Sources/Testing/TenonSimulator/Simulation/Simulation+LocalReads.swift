@@ -1,5 +1,6 @@
 internal import TenonCore
 internal import TenonNode
+internal import TenonReplica
 internal import TenonWire
 
 extension Simulation {

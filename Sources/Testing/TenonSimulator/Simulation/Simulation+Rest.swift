@@ -1,5 +1,4 @@
 internal import TenonCore
-internal import TenonNode
 internal import TenonWire
 
 /// Checks that run after the load, when all replicas are equal.

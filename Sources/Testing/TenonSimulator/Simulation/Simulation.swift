@@ -3,6 +3,7 @@ package import TenonCore
 internal import TenonDirectory
 internal import TenonNode
 internal import TenonRaft
+internal import TenonReplica
 internal import TenonWire
 
 /// A run of a scenario from a seed.

@@ -38,7 +38,6 @@ package struct BackupAgent {
         audit = AuditCopier(fileBytes: settings.auditFileBytes)
         escrow = KeyEscrow(host: settings.host)
         let directory = try await source.describe(notBefore: Timestamp(1))
-        try directory.requireBackups()
         if settings.copiesRules { try await source.requireAuditor(in: directory) }
         let target = try await BackupAgent.unlock(target, for: directory, of: source)
         self.target = target

@@ -74,14 +74,4 @@ extension TenonError {
 extension Directory {
     /// Whether a keyspace was destroyed, so that the cluster has no key for its files.
     func hasDestroyed(_ keyspace: KeyspaceID) -> Bool { encryption?.isDestroyed(keyspace) ?? false }
-
-    /// Throws unless the cluster knows the requests of backups (Rule U1).
-    func requireBackups() throws {
-        guard logic.required >= .backups else {
-            throw BackupError(
-                .refused,
-                "backups need logic version \(LogicVersion.backups), and the cluster has version "
-                    + "\(logic.inForce): see `tenon upgrade status`")
-        }
-    }
 }

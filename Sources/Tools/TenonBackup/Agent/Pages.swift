@@ -40,8 +40,7 @@ struct Pages {
     init(round: Round, keyspace: KeyspaceID, request: BackupRequest) {
         (self.round, self.keyspace, whole) = (round, keyspace, request)
         walks = [Walk(request: request)]
-        beginsWalks =
-            !request.subject.isOrderedByTime && round.directory.logic.inForce >= .combining
+        beginsWalks = !request.subject.isOrderedByTime
     }
 
     /// Whether pages wait, which a caller that stops now would have to read again.

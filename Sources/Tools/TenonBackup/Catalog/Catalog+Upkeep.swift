@@ -52,7 +52,7 @@ extension Catalog {
         var manifest = manifests[number]
         let gone = destroyed
         manifest.parts.removeAll { gone.contains($0.keyspace) }
-        var problems = try await Catalog.problems(of: manifest.dataFiles, in: target)
+        var problems = try await Catalog.problems(of: manifest.dataFiles, in: target).map(\.text)
         do {
             if number == 0 || manifests[number - 1].settings != manifest.settings {
                 _ = try await manifest.readSettings(from: target)
@@ -71,14 +71,14 @@ extension Catalog {
 
     /// Returns a line for each file that is missing or damaged.
     static func problems(of files: [StoredFile], in target: any BackupTarget) async throws
-        -> [String]
+        -> [FileProblem]
     {
-        try await files.map(width: 4) { file -> String? in
+        try await files.map(width: 4) { file -> FileProblem? in
             do {
                 _ = try await file.read(from: target)
                 return nil
             } catch let error as BackupError where error.kind == .damaged {
-                return error.description
+                return FileProblem(file: file, text: error.description)
             }
         }.compactMap(\.self)
     }
@@ -165,4 +165,11 @@ extension Catalog {
         }
         _ = try await old.map(width: Catalog.readsMax) { try await target.remove($0) }
     }
+}
+
+/// A damaged file of a backup.
+struct FileProblem: Sendable {
+    let file: StoredFile
+    /// The damage, for the operator.
+    let text: String
 }

@@ -81,7 +81,6 @@ struct KeyEscrow {
         _ place: BackupPlace, in directory: Directory, _ target: any BackupTarget,
         _ source: any BackupSource
     ) async throws {
-        guard directory.logic.inForce >= .combining else { return }
         // A disk that is away looks like a backup without wrapped keys.
         guard try await BackupLabel.read(from: target) != nil else {
             throw BackupError(.target, "\(target)/\(BackupLabel.name) is missing: check the target")

@@ -43,10 +43,10 @@ struct ClusterBuilder {
         for order in safeguardPlan.beforeLoad + safeguardPlan.afterLoad {
             try cluster.apply(.access(order))
         }
-        for order in openingOrders(in: cluster.directory) { try cluster.apply(order) }
+        for order in openingOrders { try cluster.apply(order) }
         for order in plan?.rights ?? [] { try cluster.apply(.access(order)) }
         let unchecked = "without the role auditor or security, your rights for data are unchecked"
-        return (plan?.notes ?? []) + stateNotes(in: cluster.directory)
+        return (plan?.notes ?? []) + stateNotes
             + (cluster.sender == nil ? [unchecked] : [])
     }
 
@@ -62,28 +62,21 @@ struct ClusterBuilder {
         }
         let directory = try await client.describeAtLeader()
         await client.awaitDirectory(max(directory.version, closedAt), on: directory.nodes)
-        notes += stateNotes(in: directory)
-        openings = openingOrders(in: directory)
+        notes += stateNotes
+        openings = openingOrders
         try await enforce(safeguardPlan.beforeLoad)
     }
 
-    /// Whether the nodes can refuse the clients of a half-restored keyspace (Rule U1).
-    private func canClose(_ directory: Directory) -> Bool { directory.logic.inForce >= .combining }
-
     /// Returns the orders that let clients in, except where the backup itself has only a part.
-    private func openingOrders(in directory: Directory) -> [DirectoryOrder] {
-        guard canClose(directory) else { return [] }
+    private var openingOrders: [DirectoryOrder] {
         var settings = KeyspaceSettings()
         settings.options.setRestoring(false)
         return keyspaces.filter { !$0.settings.wasHalfRestored }
             .map { .alterKeyspace(name: $0.name, settings) }
     }
 
-    private func stateNotes(in directory: Directory) -> [String] {
-        guard canClose(directory) else {
-            return ["until `tenon upgrade finish`, clients can see half-restored keyspaces"]
-        }
-        return keyspaces.filter(\.settings.wasHalfRestored).map {
+    private var stateNotes: [String] {
+        keyspaces.filter(\.settings.wasHalfRestored).map {
             "\($0.name) was half restored at that time, and refuses clients until "
                 + "`tenon keyspace alter \($0.name) --end-restore`"
         }
@@ -134,7 +127,7 @@ struct ClusterBuilder {
             return try ClusterModel(
                 directory, rules: report.rules, at: report.time, sender: credential)
         } catch let error as TenonError where error.kind == .denied && rules == nil {
-            let now = try await client.timeAndLogic(timeout: nil).time
+            let now = try await client.wallTime()
             return try ClusterModel(directory, rules: .founding, at: now, sender: nil)
         }
     }
@@ -151,7 +144,7 @@ struct ClusterBuilder {
         if directory.keyspace(named: name)?.onlyIn.isEmpty == false {
             settings.options.onlyIn = nil
         }
-        if canClose(directory) { settings.options.setRestoring(true) }
+        settings.options.setRestoring(true)
         return directory.keyspace(named: name) == nil
             ? .createKeyspace(name: name, settings) : .alterKeyspace(name: name, settings)
     }

@@ -66,7 +66,7 @@ struct KeyspaceLoader: Sendable {
     }
 
     private func write(_ batch: [StateReader.Record], _ pace: BulkPace) async throws {
-        let now = try await client.timeAndLogic(timeout: nil).time
+        let now = try await client.wallTime()
         let living = batch.filter { !omitsOverdue || $0.due?.wallTime ?? .never > now }
         var lifetimes: [Int: TimeSpan] = [:]
         for (place, record) in living.enumerated() where keepsLifetimes {
@@ -121,7 +121,7 @@ struct KeyspaceLoader: Sendable {
 
     /// Whether a tablet may have reached `due`. Asks for the time only if `now` is too early.
     private func hasPassed(_ due: Timestamp, knowing now: inout WallTime) async throws -> Bool {
-        if due.wallTime > now { now = try await client.timeAndLogic(timeout: nil).time }
+        if due.wallTime > now { now = try await client.wallTime() }
         return due.wallTime <= now.later(by: Self.clockErrorMax)
     }
 }

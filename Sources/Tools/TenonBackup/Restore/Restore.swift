@@ -77,12 +77,12 @@ package struct Restore {
         try await requireEncryption()
         try await plan()
         try requireNoOmissions()
-        let now = try await client.timeAndLogic(timeout: nil).time
+        let now = try await client.wallTime()
         _ = try floor?.wait(at: now)
         progress("checking the files")
         let files = keyspaces.flatMap(\.loader.plan.files)
         let problems = try await Catalog.problems(of: files, in: target)
-        guard problems.isEmpty else { throw damage(problems, among: files) }
+        guard problems.isEmpty else { throw damage(problems) }
         try await requireSpace(in: client.describe(notBefore: Timestamp(1)))
         rehearsalNotes = try await builder.rehearse()
         progress("checking the TTLs")
@@ -114,7 +114,7 @@ package struct Restore {
     /// Refuses to leave out values whose TTL has ended since the restored version.
     private func requireNoneExpired() async throws {
         guard options.expiry == .refuse else { return }
-        let now = try await client.timeAndLogic(timeout: nil).time
+        let now = try await client.wallTime()
         for (settings, loader) in keyspaces where try await loader.omitsValues(at: now) {
             let name = settings.record.name
             let alone = options.keyspace == nil ? "--keyspace \(name) " : ""
@@ -220,8 +220,8 @@ package struct Restore {
     }
 
     /// Returns the error for damaged files, with the newest earlier version that does not need them.
-    private func damage(_ problems: [String], among files: [StoredFile]) -> BackupError {
-        let bad = files.filter { file in problems.contains { $0.contains(file.name + " ") } }
+    private func damage(_ problems: [FileProblem]) -> BackupError {
+        let bad = problems.map(\.file)
         let first = bad.compactMap { Timestamp(inName: $0.name) }.min() ?? .zero
         let windows = catalog.windows(of: options.keyspace?.name, without: options.omitted)
         let earlier = catalog.names.compactMap(Timestamp.init(inName:)).last { through in
@@ -236,7 +236,7 @@ package struct Restore {
             "; to restore the other keyspaces, give --without \($0.settings.record.name)"
         }
         return BackupError(
-            .damaged, "\(problems[0])\(offer ?? "")\(rest ?? ""); see `tenon backup verify`")
+            .damaged, "\(problems[0].text)\(offer ?? "")\(rest ?? ""); see `tenon backup verify`")
     }
 
     /// Refuses to decrypt a backup onto plain disks by accident: their free blocks would keep the data.
@@ -253,7 +253,6 @@ package struct Restore {
 
     /// Refuses a cluster or a keyspace that is in use.
     private func requireSpace(in directory: Directory) async throws {
-        try directory.requireBackups()
         let isSource = directory.cluster == catalog.cluster
         for existing in directory.keyspaces where !existing.id.isSystem && !existing.isDropped {
             let planned = keyspaces.first { $0.loader.keyspace.name == existing.name }
@@ -287,7 +286,7 @@ package struct Restore {
         var builder = builder
         try await builder.begin(progress: progress)
         let custodyNotes = try await passOnCustody()
-        if let wait = try await floor?.wait(at: client.timeAndLogic(timeout: nil).time) {
+        if let wait = try await floor?.wait(at: client.wallTime()) {
             try await Task.sleep(for: wait.duration)
         }
         var restored: [Restored] = []
@@ -299,9 +298,7 @@ package struct Restore {
     /// Tells the cluster the origins of its new data (Rule B4), and the recovery key. Returns notes.
     private func passOnCustody() async throws -> [String] {
         let directory = try await client.describeAtLeader()
-        guard directory.logic.inForce >= .combining, let cluster = catalog.cluster else {
-            return []
-        }
+        guard let cluster = catalog.cluster else { return [] }
         let inherited = Dictionary(
             catalog.manifests.flatMap(\.keyspaces).map { ($0.id, $0.sources ?? []) }
         ) { $1 }

@@ -1,4 +1,3 @@
-import TenonClient
 import TenonCore
 
 /// The server, the path and the region of a bucket. Answers of the store can correct them.
@@ -43,9 +42,7 @@ struct S3Address: Hashable, Sendable {
             throw BackupError(
                 .refused, "the endpoint of the S3 store is not of the form https://HOST:PORT")
         }
-        let isLocal = (try? Endpoint(origin.authority + (origin.port == nil ? ":80" : "")))?
-            .isLoopback
-        guard origin.usesTLS || isLocal == true || allowsHTTP else {
+        guard origin.usesTLS || origin.isLoopback || allowsHTTP else {
             throw BackupError(
                 .refused,
                 "the data and the session token would reach \(origin.authority) without TLS: use "

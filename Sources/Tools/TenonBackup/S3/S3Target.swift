@@ -1,5 +1,4 @@
 import TenonCore
-import TenonSecurity
 
 /// A backup under a path of an S3 bucket.
 struct S3Target: BackupTarget {
@@ -34,9 +33,7 @@ struct S3Target: BackupTarget {
         let address = try S3Address(bucket: String(bucket), settings)
         let transport =
             try transport
-            ?? WebClient(
-                trust: address.origin.usesTLS ? WebTrust(file: settings.variable("CA_BUNDLE")) : nil
-            )
+            ?? WebClient(WebSettings(environment: environment), usesTLS: address.origin.usesTLS)
         client = S3Client(address, S3Credentials(settings), over: transport, warn: warn)
         prefix = parts.dropFirst().map { $0 + "/" }.joined()
         description = "s3://" + parts.joined(separator: "/")

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import TenonClient
 import TenonCore
 
 /// The address of a web server.
@@ -11,6 +12,11 @@ struct WebOrigin: Hashable, Sendable {
     /// The value of the header `host`.
     var authority: String {
         (host.contains(":") ? "[\(host)]" : host) + (port.map { ":\($0)" } ?? "")
+    }
+
+    /// Whether the server is on this machine.
+    var isLoopback: Bool {
+        (try? Endpoint(authority + (port == nil ? ":80" : "")))?.isLoopback == true
     }
 
     /// Splits an address into its server and its escaped path. Returns nil if the address is not of

@@ -5,7 +5,7 @@ import TenonText
 import TenonWire
 
 /// The results of an ``AgingBench``.
-struct AgingReport {
+struct AgingReport: EncodableAsFields {
     /// The first wrong answer; nil if every read was correct.
     private(set) var violation: String?
     private let bench: AgingBench
@@ -46,24 +46,21 @@ struct AgingReport {
         return histogram
     }
 
-    /// The report for scripts.
-    var json: JSON {
-        [
-            "workload": .string(bench.kind.rawValue), "keyspace": .string(bench.plan.keyspace),
-            "clients": .integer(clients), "clientThreads": .integer(bench.plan.clientThreads),
-            "valueSize": .integer(bench.plan.keys.valueSize),
-            "keys": .integer(bench.plan.keys.count), "history": .integer(bench.history),
-            "liveBytes": .integer(liveBytes), "seconds": .decimal(seconds, digits: 3),
-            "recordsPerSecond": .decimal(recordsPerSecond, digits: 1),
-            "verified": .bool(violation == nil),
-            "readMicrosUnderLoad": readsUnderLoad.json, "readMicrosAfterRest": readsAfterRest.json,
-            "scanStepsPerRead": .decimal(scanStepsPerRead, digits: 1),
-            "nodes": .array(
-                nodes.map { node in
-                    .object(
-                        [.init("name", .string(node.name))]
-                            + node.sizes.map { .init($0.name + "Bytes", .integer($0.bytes)) })
-                }),
+    var fields: JSONFields {
+        let nodes = nodes.map { node in
+            node.sizes.reduce(["name": node.name] as JSONFields) {
+                $0.adding([$1.name + "Bytes": $1.bytes])
+            }
+        }
+        return [
+            "workload": bench.kind.rawValue, "keyspace": bench.plan.keyspace, "clients": clients,
+            "clientThreads": bench.plan.clientThreads, "valueSize": bench.plan.keys.valueSize,
+            "keys": bench.plan.keys.count, "history": bench.history, "liveBytes": liveBytes,
+            "seconds": JSON.decimal(seconds, digits: 3), "verified": violation == nil,
+            "recordsPerSecond": JSON.decimal(recordsPerSecond, digits: 1), "nodes": nodes,
+            "readMicrosUnderLoad": readsUnderLoad.fields,
+            "readMicrosAfterRest": readsAfterRest.fields,
+            "scanStepsPerRead": JSON.decimal(scanStepsPerRead, digits: 1),
         ]
     }
 

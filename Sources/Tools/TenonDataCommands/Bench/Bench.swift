@@ -1,5 +1,6 @@
 import ArgumentParser
-import Foundation
+import FoundationEssentials
+import Glibc
 import TenonChecker
 import TenonClient
 import TenonCore
@@ -27,6 +28,7 @@ enum BenchExecutor: String, ExpressibleByArgument, CaseIterable, Sendable {
 
 struct Bench: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "bench",
         abstract: "Measure the throughput and latency of a cluster.",
         discussion: """
             Each client has one request in flight. With --rate, requests are due at fixed times, \
@@ -120,8 +122,7 @@ struct Bench: AsyncParsableCommand {
             "Also report latencies without the pauses of this machine and of this folder's disk.",
             valueName: "folder"))
     var probe: String?
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
 
     /// The longest prefix, in bytes. It leaves space for the room and for the keys of any workload.
     private static let prefixBytesMax = Limits.keyBytesMax - 128
@@ -255,7 +256,7 @@ struct Bench: AsyncParsableCommand {
                 executor: executor, keys: BenchKeys(count: UInt64(keys), valueSize: valueSize),
                 seconds: seconds, rate: rate, isSkewed: skewed),
             watches: watches, probe: probe, history: history, rest: rest?.duration ?? .seconds(90),
-            printsJSON: json)
+            output: output)
         if keepKeys || local != nil {
             try await job.run(client, in: .lasting(prefix, in: space))
         } else {

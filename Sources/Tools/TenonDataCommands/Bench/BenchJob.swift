@@ -14,7 +14,7 @@ struct BenchJob: Sendable {
     /// The ``AgingBench/history`` and the ``AgingBench/rest`` of an aging workload.
     let history: Int
     let rest: Duration
-    let printsJSON: Bool
+    let output: Output
 
     func run(_ client: TenonClient, in room: BenchRoom) async throws {
         var plan = plan
@@ -23,12 +23,12 @@ struct BenchJob: Sendable {
         try await BenchThreads.with(client, for: plan) { threads in
             guard let kind = plan.workload.aging else {
                 let report = try await measure(plan, threads, in: room)
-                return try show(report.json, report.text, violation: report.violation)
+                return try show(report, report.text, violation: report.violation)
             }
             let report = try await AgingBench(
                 kind: kind, plan: plan, keyPrefix: room.prefix, history: history, rest: rest
             ).run(threads)
-            try show(report.json, report.text, violation: report.violation)
+            try show(report, report.text, violation: report.violation)
         }
     }
 
@@ -43,8 +43,8 @@ struct BenchJob: Sendable {
         }
     }
 
-    private func show(_ json: JSON, _ text: String, violation: String?) throws {
-        print(printsJSON ? json.text : text)
+    private func show(_ report: some Encodable, _ text: String, violation: String?) throws {
+        try output.show(report, text: text)
         guard let violation else { return }
         throw Exit.negative.reporting("\(violation): keep the data folders")
     }

@@ -2,7 +2,7 @@ import Histogram
 import TenonText
 
 /// The figures for a part of a benchmark's run.
-struct BenchPart: Sendable {
+struct BenchPart: Sendable, EncodableAsFields {
     /// The start of the part, in seconds after the start of the run.
     let from: Double
     let seconds: Double
@@ -48,11 +48,11 @@ struct BenchPart: Sendable {
     private var operationsPerSecond: Double { Double(latency.totalCount) / seconds }
     private func micros(_ percentile: Double) -> UInt64 { latency.valueAtPercentile(percentile) }
 
-    var json: JSON {
+    var fields: JSONFields {
         [
-            "fromSeconds": .decimal(from, digits: 1), "seconds": .decimal(seconds, digits: 1),
-            "opsPerSecond": BenchPart.rate(operationsPerSecond),
-            "latencyMicros": latency.json,
+            "fromSeconds": JSON.decimal(from, digits: 1),
+            "seconds": JSON.decimal(seconds, digits: 1),
+            "opsPerSecond": BenchPart.rate(operationsPerSecond), "latencyMicros": latency.fields,
         ]
     }
 
@@ -65,10 +65,10 @@ struct BenchPart: Sendable {
 
 /// The percentiles of latencies in microseconds.
 extension Histogram<UInt64> {
-    var json: JSON {
+    var fields: JSONFields {
         [
-            "p50": .integer(valueAtPercentile(50)), "p99": .integer(valueAtPercentile(99)),
-            "p999": .integer(valueAtPercentile(99.9)), "max": .integer(max),
+            "p50": valueAtPercentile(50), "p99": valueAtPercentile(99),
+            "p999": valueAtPercentile(99.9), "max": max,
         ]
     }
 

@@ -26,12 +26,7 @@ struct BenchPauses: Sendable {
     }
 
     /// The additional fields of the JSON report.
-    var members: [JSON.Member] {
-        [
-            .init("pauses", .array(pauses.all.map(json))),
-            .init("partsWithoutPauses", .array(parts.map(\.json))),
-        ]
-    }
+    var fields: JSONFields { ["pauses": pauses.all.map(fields), "partsWithoutPauses": parts] }
 
     /// The additional line of the report for a person.
     var line: String {
@@ -40,14 +35,14 @@ struct BenchPauses: Sendable {
             + "p99.9 \(latency.valueAtPercentile(99.9)) us, max \(latency.max) us"
     }
 
-    private func json(_ pause: MachinePause) -> JSON {
+    private func fields(of pause: MachinePause) -> JSONFields {
         func seconds(_ span: TimeSpan) -> JSON {
             .decimal(Double(span.nanoseconds) / 1e9, digits: 3)
         }
         return [
-            "part": .string(pause.part.rawValue),
+            "part": pause.part,
             "fromSeconds": seconds(pause.period.lowerBound.since(start)),
-            "seconds": seconds(pause.length), "canCauseElection": .bool(pause.canCauseElection),
+            "seconds": seconds(pause.length), "canCauseElection": pause.canCauseElection,
         ]
     }
 }

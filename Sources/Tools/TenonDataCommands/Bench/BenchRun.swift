@@ -1,4 +1,4 @@
-import Foundation
+import Glibc
 import Histogram
 import TenonClient
 import TenonCore
@@ -50,7 +50,7 @@ struct BenchRun {
 
     private func work() async -> [BenchWorker.Result] {
         let start = ContinuousClock.now
-        var random = SystemRandomNumberGenerator()
+        var random = SeededGenerator(seed: UInt64.random(in: 0 ... .max))
         return await withTaskGroup(of: BenchWorker.Result.self) { group in
             for number in 0..<plan.clients {
                 // Seeds that differ by the step of the generator give the same sequence, shifted.
@@ -166,41 +166,29 @@ struct BenchReport: Sendable {
     }
 }
 
-extension BenchReport {
-    /// The report for scripts.
-    var json: JSON {
-        var members: [JSON.Member] = [
-            .init("workload", .string(plan.workload.rawValue)),
-            .init("keyspace", .string(plan.keyspace)), .init("clients", .integer(plan.clients)),
-            .init("clientThreads", .integer(plan.clientThreads)),
-            .init("connections", .integer(plan.connections)),
-            .init("executor", .string(plan.executor.rawValue)),
-            .init("valueSize", .integer(plan.keys.valueSize)),
-            .init("keys", .integer(plan.keys.count)),
-            .init("seconds", .decimal(seconds, digits: 3)),
-            .init("opsPerSecond", BenchPart.rate(operationsPerSecond)),
-            .init("errors", .integer(errors)), .init("verified", .bool(isVerified)),
-            .init("valuesCompared", .integer(comparison.compared)),
-            .init("latencyMicros", latency.json),
-            .init("parts", .array(parts.map(\.json))),
-            .init("nodes", .array(nodes.map(BenchReport.json))),
-            .init("clientCpuSeconds", .decimal(clientCPUSeconds, digits: 3)),
+extension BenchReport: EncodableAsFields {
+    var fields: JSONFields {
+        let nodes: [JSONFields] = nodes.map {
+            [
+                "name": $0.name, "syncs": $0.syncs, "bytesWritten": $0.bytesWritten,
+                "cpuSeconds": JSON.decimal($0.cpuSeconds, digits: 3),
+            ]
+        }
+        var all: JSONFields = [
+            "workload": plan.workload.rawValue, "keyspace": plan.keyspace, "clients": plan.clients,
+            "clientThreads": plan.clientThreads, "connections": plan.connections,
+            "executor": plan.executor.rawValue, "valueSize": plan.keys.valueSize,
+            "keys": plan.keys.count, "seconds": JSON.decimal(seconds, digits: 3),
+            "opsPerSecond": BenchPart.rate(operationsPerSecond), "errors": errors,
+            "verified": isVerified, "valuesCompared": comparison.compared,
+            "latencyMicros": latency.fields, "parts": parts, "nodes": nodes,
+            "clientCpuSeconds": JSON.decimal(clientCPUSeconds, digits: 3),
         ]
         if let rate = plan.rate {
-            members += [.init("rate", BenchPart.rate(rate)), .init("unsent", .integer(unsent))]
+            all = all.adding(["rate": BenchPart.rate(rate), "unsent": unsent])
         }
-        if let change = comparison.sumChange {
-            members.append(.init("sumChange", .integer(change)))
-        }
-        return .object(members + (pauses?.members ?? []))
-    }
-
-    private static func json(_ node: Node) -> JSON {
-        [
-            "name": .string(node.name), "syncs": .integer(node.syncs),
-            "bytesWritten": .integer(node.bytesWritten),
-            "cpuSeconds": .decimal(node.cpuSeconds, digits: 3),
-        ]
+        if let change = comparison.sumChange { all = all.adding(["sumChange": change]) }
+        return all.adding(pauses?.fields ?? [:])
     }
 
     /// The report for a person.

@@ -6,6 +6,7 @@ import TenonTerminal
 
 struct Add: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "add",
         abstract: "Add to the number of a key, and print the sum.",
         discussion: """
             The addition is atomic, and a key without a value counts as 0. The exit code is 1 if \
@@ -35,8 +36,7 @@ struct Add: AsyncParsableCommand {
     var keepLifetime = false
     @Flag(name: .customLong("restart-ttl"), help: "Replace the TTL of the value by that of --ttl.")
     var restartLifetime = false
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
     @Argument(help: "The key.")
     var key: String
     /// A plain argument would take a negative number for an unknown option.
@@ -70,10 +70,8 @@ struct Add: AsyncParsableCommand {
     func run() async throws {
         let addition = try addition()
         try await options.withKeyspace { keyspace in
-            try await printing(json: json) {
-                let sum = try await keyspace.add(addition)
-                return (AnswerJSON.added(sum), sum.value.text)
-            }
+            let sum = try await output.showingError { try await keyspace.add(addition) }
+            output.show(json: AnswerJSON.added(sum), text: sum.value.text)
         }
     }
 }

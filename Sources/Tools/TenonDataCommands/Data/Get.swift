@@ -7,6 +7,7 @@ import TenonRequests
 
 struct Get: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "get",
         abstract: "Print the value of a key.",
         discussion: """
             The read is linearizable: it returns the newest acknowledged value. The exit code is \
@@ -32,8 +33,7 @@ struct Get: AsyncParsableCommand {
         name: [.customLong("ttl"), .long],
         help: "Also print the remaining TTL: to standard error, or as \"expiresInMs\".")
     var lifetime = false
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
     @Argument(help: "The key.")
     var key: String
 
@@ -46,13 +46,13 @@ struct Get: AsyncParsableCommand {
         guard lifetime else {
             let read = try await keyspace.read(
                 key, at: at?.version, staleness: age.staleness)
-            if !json { StaleOptions.note(read.age, at: read.at) }
+            if !output.isJSON { StaleOptions.note(read.age, at: read.at) }
             return (AnswerJSON.got(read), read.value)
         }
         let read = try await keyspace.readWithLifetime(key, staleness: age.staleness)
-        if !json { StaleOptions.note(read.age, at: read.at) }
-        if !json, let value = read.value {
-            Console.note(
+        if !output.isJSON { StaleOptions.note(read.age, at: read.at) }
+        if let value = read.value {
+            output.note(
                 value.expiresIn.map { "the value expires in \(Int($0 / .milliseconds(1))) ms" }
                     ?? "the value does not expire")
         }
@@ -62,15 +62,12 @@ struct Get: AsyncParsableCommand {
     func run() async throws {
         let key = try form.key(key, "key")
         try await options.withKeyspace(locality: age.place.text) { keyspace in
-            var isFound = false
-            try await printing(json: json) {
-                let (answer, value) = try await read(key, in: keyspace)
-                isFound = value != nil
-                let text = try json ? nil : value.map { try form.field(of: $0.bytes, "value") }
-                return (answer, text)
+            let (answer, value) = try await output.showingError {
+                try await read(key, in: keyspace)
             }
-            guard isFound else {
-                if !json { Console.note("the key has no value") }
+            try output.show(json: answer, text: value.map { try form.field(of: $0.bytes, "value") })
+            guard value != nil else {
+                output.note("the key has no value")
                 throw Exit.negative
             }
         }
@@ -79,6 +76,7 @@ struct Get: AsyncParsableCommand {
 
 struct Delete: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "delete",
         abstract: "Delete a key, or all keys with a prefix.",
         discussion: """
             The exit code is 1 if the key has no value, or if a condition does not hold.
@@ -94,8 +92,7 @@ struct Delete: AsyncParsableCommand {
     @OptionGroup var options: KeyspaceOptions
     @OptionGroup var form: ByteForm
     @OptionGroup var condition: ConditionOptions
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
     @Option(help: "Delete all keys with this prefix.")
     var prefix: String?
     @Argument(help: "The key.")
@@ -118,38 +115,36 @@ struct Delete: AsyncParsableCommand {
 
     private func delete(prefix: some BytesConvertible) async throws {
         try await options.withKeyspace { keyspace in
-            try await printing(json: json) {
-                let deleted = try await keyspace.deleteRange(prefix: prefix)
-                return (AnswerJSON.deletedRange(deleted), "version \(deleted.version)")
+            let deleted = try await output.showingError {
+                try await keyspace.deleteRange(prefix: prefix)
             }
+            output.show(json: AnswerJSON.deletedRange(deleted), text: "version \(deleted.version)")
         }
     }
 
     private func delete(_ key: Bytes) async throws {
         let condition = try condition.condition(form)
         try await options.withKeyspace { keyspace in
-            var isFound = false
-            try await printing(json: json) {
-                let deleted = try await keyspace.delete(key, if: condition)
-                isFound = deleted.found
-                return (AnswerJSON.deleted(deleted), "version \(deleted.version)")
+            let deleted = try await output.showingError {
+                try await keyspace.delete(key, if: condition)
             }
-            guard isFound else {
-                if !json { Console.note("the key has no value") }
+            output.show(json: AnswerJSON.deleted(deleted), text: "version \(deleted.version)")
+            guard deleted.found else {
+                output.note("the key has no value")
                 throw Exit.negative
             }
         }
     }
 }
 
-/// Prints the answer of `body`, as JSON or as text. With `json`, an error is printed as JSON too,
-/// in the form of `tenon pipe`.
-func printing(json: Bool, _ body: () async throws -> (JSON, String?)) async throws {
-    do {
-        let (answer, text) = try await body()
-        if json { print(answer.text) } else if let text { print(text) }
-    } catch let error as TenonError where json {
-        print(AnswerJSON.failure(error).text)
-        throw error
+extension Output {
+    /// Runs a request. With `--json`, its error is also printed, in the form of `tenon pipe`.
+    func showingError<Answer>(of request: () async throws -> Answer) async throws -> Answer {
+        do {
+            return try await request()
+        } catch let error as TenonError {
+            show(json: AnswerJSON.failure(error), text: nil)
+            throw error
+        }
     }
 }

@@ -6,6 +6,7 @@ import TenonRequests
 
 struct Pipe: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "pipe",
         abstract: "Answer JSON requests from standard input, for scripts in any language.",
         discussion: """
             Each line holds one request, and each request gets one line with its answer and its \

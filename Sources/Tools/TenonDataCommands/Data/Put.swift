@@ -1,5 +1,5 @@
 import ArgumentParser
-import Foundation
+import FoundationEssentials
 import TenonClient
 import TenonCore
 import TenonTerminal
@@ -8,6 +8,7 @@ import TenonRequests
 
 struct Put: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "put",
         abstract: "Set the value of a key.",
         discussion: """
             The command prints the version of the write. The exit code is 1 if a condition does \
@@ -28,8 +29,7 @@ struct Put: AsyncParsableCommand {
         help: .time("Delete the value after this time: 500ms, 30s, 2h."),
         transform: TimeOption.lifetime)
     var expiresIn: TimeSpan?
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
     @Argument(help: "The key.")
     var key: String
     @Argument(help: "The value; - reads standard input.")
@@ -39,22 +39,27 @@ struct Put: AsyncParsableCommand {
         let key = try form.key(key, "key")
         let condition = try condition.condition(form)
         try await options.withKeyspace { keyspace in
-            let value = try value == "-" ? standardInput() : form.bytes(of: value, "value")
-            try await printing(json: json) {
-                let written =
-                    if let lifetime = expiresIn {
-                        try await keyspace.write(key, value, lifetime: lifetime, if: condition)
-                    } else {
-                        try await keyspace.write(key, value, if: condition)
-                    }
-                return (AnswerJSON.written(written), "version \(written.value)")
+            let value = try await value == "-" ? standardInput() : form.bytes(of: value, "value")
+            let written = try await output.showingError {
+                if let expiresIn {
+                    try await keyspace.write(key, value, lifetime: expiresIn, if: condition)
+                } else {
+                    try await keyspace.write(key, value, if: condition)
+                }
             }
+            output.show(json: AnswerJSON.written(written), text: "version \(written.value)")
         }
     }
 
-    private func standardInput() throws -> Bytes {
+    private func standardInput() async throws -> Bytes {
+        let input = try InputLines(path: "-")
+        var data = Data()
         // One byte more than the limit reveals a value that is too long.
-        let data = try FileHandle.standardInput.read(upToCount: inputBytesMax) ?? Data()
+        while data.count < inputBytesMax, case let piece = try await input.nextPiece(),
+            !piece.isEmpty
+        {
+            data += piece
+        }
         guard data.count < inputBytesMax else {
             throw InputError("the value has more than \(Limits.valueBytesMax) bytes")
         }

@@ -12,7 +12,8 @@ struct ScanCommand: AsyncParsableCommand {
         abstract: "Print a range of keys with their values.",
         discussion: """
             Without --limit, the command prints the whole range. Each line has a key, a tab and the value. \
-            Tabs, line feeds and backslashes are printed as \\t, \\n and \\\\.
+            Tabs, line feeds and backslashes are printed as \\t, \\n and \\\\. With --json, \
+            --limit and --page print one page.
 
             EXAMPLES
               tenon scan --prefix user/
@@ -45,8 +46,7 @@ struct ScanCommand: AsyncParsableCommand {
         help: ArgumentHelp(
             "Continue after an earlier page: the `page` of its JSON.", valueName: "token"))
     var page: String?
-    @Flag(help: "Print JSON: the whole range, or one page with --limit or --page.")
-    var json = false
+    @OptionGroup var output: Output
 
     private var keysMax: Int { limit ?? .max }
 
@@ -54,7 +54,7 @@ struct ScanCommand: AsyncParsableCommand {
         try require(
             prefix == nil || (from == nil && to == nil), "Use either --prefix, or --from and --to.")
         try require(keysMax > 0, "--limit must be at least 1.")
-        try require(page == nil || json, "--page needs --json.")
+        try require(page == nil || output.isJSON, "--page needs --json.")
         try require(
             !count || page == nil && !keysOnly, "Use --count without --page and --keys-only.")
     }
@@ -63,13 +63,13 @@ struct ScanCommand: AsyncParsableCommand {
         let range = try range()
         try await options.withKeyspace(locality: age.place.text) { keyspace in
             if count {
-                try await printing(json: json) {
-                    let number = try await visit(keyspace, range) { _, _ in }
-                    return (["ok": true, "count": .integer(number)], "\(number)")
+                let number = try await output.showingError {
+                    try await visit(keyspace, range) { _, _ in }
                 }
-            } else if json, limit == nil, page == nil {
+                output.show(json: ["ok": true, "count": .integer(number)], text: "\(number)")
+            } else if output.isJSON, limit == nil, page == nil {
                 try await printAsOnePage(keyspace, range)
-            } else if json {
+            } else if output.isJSON {
                 try await printPage(keyspace, range)
             } else {
                 try await printLines(keyspace, range)
@@ -85,20 +85,19 @@ struct ScanCommand: AsyncParsableCommand {
     }
 
     private func printPage(_ keyspace: Keyspace, _ range: ScanRange) async throws {
-        try await printing(json: true) {
-            let token = try page.map { try AnswerJSON.token($0) }
-            let page = try await keyspace.scanPage(
+        let page = try await output.showingError {
+            try await keyspace.scanPage(
                 range, limit: min(limit ?? Keyspace.pageLimit, Limits.scanItemsMax),
-                at: at?.version,
-                staleness: age.staleness, page: token)
-            let answer = AnswerJSON.page(page)
-            return (keysOnly ? Self.withoutValues(answer) : answer, nil)
+                at: at?.version, staleness: age.staleness,
+                page: self.page.map { try AnswerJSON.token($0) })
         }
+        let answer = AnswerJSON.page(page)
+        output.show(json: keysOnly ? Self.withoutValues(answer) : answer, text: nil)
     }
 
     /// Prints all items in the form of a last page, without holding them in memory.
     private func printAsOnePage(_ keyspace: Keyspace, _ range: ScanRange) async throws {
-        let output = OutputStream()
+        let stream = OutputStream()
         var text = Array(#"{"ok":true,"items":["#.utf8)
         var hasBegun = false
         var last: [JSON.Member] = []
@@ -111,16 +110,16 @@ struct ScanCommand: AsyncParsableCommand {
                     if exchange(&hasBegun, with: true) { text += ",".utf8 }
                     (keysOnly ? Self.withoutValues(item) : item).write(to: &text)
                 }
-                if hasBegun { try await output.write(exchange(&text, with: [])) }
+                if hasBegun { try await stream.write(exchange(&text, with: [])) }
             }
         } catch let error as TenonError where !hasBegun {
-            print(AnswerJSON.failure(error).text)
+            output.show(json: AnswerJSON.failure(error), text: nil)
             throw error
         }
         let rest = last.filter { $0.name != "ok" && $0.name != "items" }
         text += (rest.isEmpty ? "]" : "],").utf8
-        try await output.write(text + JSON.object(rest).bytes.dropFirst() + "\n".utf8)
-        try await output.flush()
+        try await stream.write(text + JSON.object(rest).bytes.dropFirst() + "\n".utf8)
+        try await stream.flush()
     }
 
     private static func withoutValues(_ answer: JSON) -> JSON {
@@ -134,7 +133,7 @@ struct ScanCommand: AsyncParsableCommand {
     }
 
     private func printLines(_ keyspace: Keyspace, _ range: ScanRange) async throws {
-        let output = OutputStream()
+        let stream = OutputStream()
         _ = try await visit(keyspace, range) { items, _ in
             var lines: [UInt8] = []
             for item in items {
@@ -143,8 +142,8 @@ struct ScanCommand: AsyncParsableCommand {
                     try keysOnly ? nil : form.text(of: item.value.bytes, "value of \(item.key)")
                 TabSeparated.write(key: Bytes(key), value: value.map { Bytes($0) }, to: &lines)
             }
-            try await output.write(lines)
-            try await output.flush()
+            try await stream.write(lines)
+            try await stream.flush()
         }
     }
 
@@ -159,7 +158,7 @@ struct ScanCommand: AsyncParsableCommand {
                 of: range, limit: keysMax, at: at?.version, staleness: self.age.staleness)
             guard let point else { return 0 }
             try await body(items[...], ScanPage(items: items, next: nil, at: point, age: age))
-            if !json || count { StaleOptions.note(age, at: point) }
+            if !output.isJSON || count { StaleOptions.note(age, at: point) }
             return items.count
         }
         var visited = 0
@@ -173,7 +172,7 @@ struct ScanCommand: AsyncParsableCommand {
             try await body(items, page)
             if visited == keysMax { break }
         }
-        if let oldest, !json || count { StaleOptions.note(oldest.age, at: oldest.at) }
+        if let oldest, !output.isJSON || count { StaleOptions.note(oldest.age, at: oldest.at) }
         return visited
     }
 }

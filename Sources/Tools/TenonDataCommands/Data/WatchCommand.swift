@@ -37,8 +37,7 @@ struct WatchCommand: AsyncParsableCommand {
     var inOrder = false
     @Option(help: ArgumentHelp("End after this number of versions.", valueName: "n"))
     var limit: Int?
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
 
     func validate() throws {
         try require(prefix == nil || key == nil, "Use either --prefix or --key.")
@@ -53,16 +52,16 @@ struct WatchCommand: AsyncParsableCommand {
         try await options.withKeyspace { keyspace in
             let watch = try await keyspace.watch(range, after: try position(), inOrder: inOrder)
             Console.note("watching")
-            let output = OutputStream()
+            let stream = OutputStream()
             do {
                 for try await event in watch.prefix(limit ?? .max) {
-                    try await output.write(try lines(of: event))
+                    try await stream.write(try lines(of: event))
                 }
             } catch {
-                try await output.flush()
+                try await stream.flush()
                 throw error
             }
-            try await output.flush()
+            try await stream.flush()
         }
     }
 
@@ -71,7 +70,7 @@ struct WatchCommand: AsyncParsableCommand {
     }
 
     private func lines(of event: WatchEvent) throws -> [UInt8] {
-        if json { return Array((AnswerJSON.event(event).text + "\n").utf8) }
+        if output.isJSON { return AnswerJSON.event(event).bytes + "\n".utf8 }
         var lines: [UInt8] = []
         for change in event.changes {
             let (name, second): (String, Bytes?) =
@@ -103,8 +102,7 @@ struct HistoryCommand: AsyncParsableCommand {
     @OptionGroup var form: ByteForm
     @Option(help: "Print only this number of the newest values.")
     var limit: Int?
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
     @Argument(help: "The key.")
     var key: String
 
@@ -115,16 +113,14 @@ struct HistoryCommand: AsyncParsableCommand {
     func run() async throws {
         let key = try form.key(key, "key")
         try await options.withKeyspace { keyspace in
-            var values: [PastValue] = []
-            try await printing(json: json) {
-                values = try await keyspace.history(of: key, limit: limit ?? .max)
-                let lines = try json ? [] : values.map(line)
-                return (
-                    AnswerJSON.history(values), lines.isEmpty ? nil : lines.joined(separator: "\n")
-                )
+            let values = try await output.showingError {
+                try await keyspace.history(of: key, limit: limit ?? .max)
             }
+            try output.show(
+                json: AnswerJSON.history(values),
+                text: values.isEmpty ? nil : values.map(line).joined(separator: "\n"))
             guard values.isEmpty else { return }
-            if !json { Console.note("the key has no history") }
+            output.note("the key has no history")
             throw Exit.negative
         }
     }

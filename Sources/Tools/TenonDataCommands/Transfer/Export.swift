@@ -7,6 +7,7 @@ import TenonTransfer
 
 struct Export: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "export",
         abstract: "Write the records of a keyspace to standard output.",
         discussion: """
             The export is a snapshot at one version: the newest at the start, or --at. Records are \

@@ -1,5 +1,5 @@
 import ArgumentParser
-import Foundation
+import Glibc
 import TenonClient
 import TenonCore
 import TenonTerminal
@@ -8,6 +8,7 @@ import TenonTransfer
 
 struct Import: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "import",
         abstract: "Write the records of a file to a keyspace.",
         discussion: """
             The command reads CSV, TSV, JSON Lines, JSON arrays, and tables of PostgreSQL and \
@@ -67,7 +68,7 @@ struct Import: AsyncParsableCommand {
             let isHeld = try await keyspace.isUnderLegalHold()
             let target = ImportTarget(
                 keyspace, rule: replace ? .replace : ifAbsent ? .keep : .refuse,
-                clusterTime: try await $0.timeAndLogic(timeout: nil).time)
+                clusterTime: try await $0.wallTime())
             try await write(to: target, expiringAt: isHeld ? nil : target.start)
         }
     }

@@ -95,9 +95,9 @@ struct ImportSource {
             read += 1
             skipped += 1
             note("line \(line) skipped: \(reason)")
-        case .invalid(let problem, let line):
+        case .invalid(let problem, let line, let namesOption):
             read += 1
-            try reject(line: line, problem)
+            try reject(line: line, problem, namesOption: namesOption)
         case .record(let record, let line):
             read += 1
             guard try admits(record, line: line) else { return nil }
@@ -156,10 +156,12 @@ struct ImportSource {
     }
 
     /// Skips an invalid record if the user allows it, and otherwise throws an error.
-    private mutating func reject(line: Int, _ problem: String) throws(InputError) {
+    private mutating func reject(line: Int, _ problem: String, namesOption: Bool = false)
+        throws(InputError)
+    {
         guard skipsBad else {
             // If an option can read the line, skipping it would drop a good record.
-            let advice = problem.contains("--") ? "" : "; correct it, or --skip-bad omits its data"
+            let advice = namesOption ? "" : "; correct it, or --skip-bad omits its data"
             throw InputError("line \(line): \(problem)\(advice)")
         }
         note("line \(line) skipped: \(problem)")

@@ -1,4 +1,6 @@
-import Foundation
+import FoundationEssentials
+import Glibc
+import SystemPackage
 import TenonCore
 
 /// Finds each repeated key of an import at once, with bounded memory.
@@ -21,7 +23,8 @@ struct SeenKeys {
     private let folder: String
     private var lastKey: Bytes?
     private var isAscending = true
-    private var log: FileHandle?
+    private var log: NamelessFile?
+    private var logBytes: UInt64 = 0
     /// The end of the log, which is not in the file yet.
     private var pending = ByteWriter()
     private var lines: [Digest: Int] = [:]
@@ -50,16 +53,18 @@ struct SeenKeys {
         lastKey = key
         pending.entry(digest, line: line)
         guard pending.count >= keysMax * Self.entryBytes else { return nil }
-        log = try log ?? .nameless(in: folder)
-        try log?.write(contentsOf: pending.take())
+        let entries = pending.take()
+        log = try log ?? NamelessFile(in: folder)
+        try log?.write(entries, at: logBytes)
+        logBytes += UInt64(entries.count)
         return nil
     }
 
     private mutating func endLog() throws {
         isAscending = false
-        try log?.seek(toOffset: 0)
-        while let piece = try log?.read(upToCount: keysMax * Self.entryBytes), !piece.isEmpty {
-            try insert(entries: Array(piece))
+        let pieceBytes = keysMax * Self.entryBytes
+        for offset in stride(from: 0, to: logBytes, by: pieceBytes) {
+            try insert(entries: log?.read(upTo: pieceBytes, at: offset) ?? [])
         }
         log = nil
         try insert(entries: pending.take())
@@ -84,13 +89,13 @@ private struct DigestTable {
     private static let bucketBytes = 64 * SeenKeys.entryBytes
 
     private let folder: String
-    private var file: FileHandle
+    private var file: NamelessFile
     /// The number of bits that choose a bucket.
     private var bits = 0
 
     init(in folder: String) throws {
         self.folder = folder
-        file = try .nameless(in: folder)
+        file = try NamelessFile(in: folder)
     }
 
     /// Adds a digest, unless it is there. Then returns its line.
@@ -114,7 +119,7 @@ private struct DigestTable {
     }
 
     private mutating func double() throws {
-        let larger = try FileHandle.nameless(in: folder)
+        let larger = try NamelessFile(in: folder)
         for number in 0..<UInt64(1) << bits {
             var reader = try bucket(at: offset(ofBucket: number))
             var halves = [ByteWriter(), ByteWriter()]
@@ -131,8 +136,7 @@ private struct DigestTable {
     private func offset(ofBucket number: UInt64) -> UInt64 { number * UInt64(Self.bucketBytes) }
 
     private func bucket(at offset: UInt64) throws -> ByteReader {
-        try file.seek(toOffset: offset)
-        return ByteReader(Array(try file.read(upToCount: Self.bucketBytes) ?? Data()))
+        ByteReader(try file.read(upTo: Self.bucketBytes, at: offset))
     }
 }
 
@@ -152,18 +156,29 @@ extension ByteReader {
     }
 }
 
-extension FileHandle {
-    /// Creates a file that disappears when it is closed.
-    fileprivate static func nameless(in folder: String) throws -> FileHandle {
+/// A temporary file, which disappears with this object or with the process.
+private final class NamelessFile {
+    private let descriptor: FileDescriptor
+
+    init(in folder: String) throws {
         var path = Array("\(folder)/tenon-import-XXXXXX".utf8CString)
-        let descriptor = unsafe mkstemp(&path)
-        guard descriptor >= 0 else { throw POSIXError(POSIXErrorCode(rawValue: errno) ?? .EIO) }
+        let number = unsafe mkstemp(&path)
+        guard number >= 0 else { throw Errno(rawValue: errno) }
         unsafe unlink(path)
-        return FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
+        descriptor = FileDescriptor(rawValue: number)
     }
 
-    fileprivate func write(_ bytes: [UInt8], at offset: UInt64) throws {
-        try seek(toOffset: offset)
-        try write(contentsOf: bytes)
+    deinit { try? descriptor.close() }
+
+    /// Returns `count` bytes, or fewer at the end of the file.
+    func read(upTo count: Int, at offset: UInt64) throws -> [UInt8] {
+        try unsafe [UInt8](unsafeUninitializedCapacity: count) { buffer, used in
+            let room = unsafe UnsafeMutableRawBufferPointer(start: buffer.baseAddress, count: count)
+            used = try unsafe descriptor.read(fromAbsoluteOffset: Int64(offset), into: room)
+        }
+    }
+
+    func write(_ bytes: [UInt8], at offset: UInt64) throws {
+        try descriptor.writeAll(toAbsoluteOffset: Int64(offset), bytes)
     }
 }

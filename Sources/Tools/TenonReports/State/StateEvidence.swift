@@ -58,9 +58,7 @@ extension StateEvidence {
         }
         // An auditor's directory lacks the keyspaces of users.
         if directory.isClipped,
-            let source = answers.first(where: {
-                $0.programLogic >= .combining && $0.unreadyReasons.isEmpty
-            }),
+            let source = answers.first(where: \.unreadyReasons.isEmpty),
             let layout = try? await client.layout(of: source.node)
         {
             (directory.keyspaces, directory.tablets) = (layout.keyspaces, layout.tablets)

@@ -83,7 +83,7 @@ struct JSONRecordParser: RecordParser {
         switch object.member(at: keyName) {
         case .object(let members)? where !members.isEmpty:
             throw InputError(
-                "the key \(keyName.cited) is an object: name a member, as in --key "
+                namingOption: "the key \(keyName.cited) is an object: name a member, as in --key "
                     + "\(keyName).\(members[0].name)".cited)
         case .array?, .object?, .bool?:
             throw InputError("the key \(keyName.cited) is neither a string nor a number")
@@ -121,8 +121,8 @@ struct JSONRecordParser: RecordParser {
         switch (object.member(at: name), object[name + "64"]) {
         case (nil, nil):
             let inner = object.nameOfObjectArray.map { ", or use --records \($0.cited)" } ?? ""
-            throw InputError("\(name.cited) is missing: \(remedy)\(inner)")
-        case (.null?, nil): throw InputError("\(name.cited) is null: \(remedy)")
+            throw InputError(namingOption: "\(name.cited) is missing: \(remedy)\(inner)")
+        case (.null?, nil): throw InputError(namingOption: "\(name.cited) is null: \(remedy)")
         case (.string(let text)?, nil): return Bytes(text)
         case (let other?, nil): return Bytes(other.bytes)
         case (nil, let encoded?):

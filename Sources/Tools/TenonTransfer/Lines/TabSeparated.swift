@@ -79,18 +79,21 @@ package enum TabSeparated {
     {
         let cells = cells(of: line)
         guard cells.count > 1 else {
-            throw InputError("no tab between key and value (--skip-lines skips a title)")
+            throw InputError(
+                namingOption: "no tab between key and value (--skip-lines skips a title)")
         }
         guard line.isUTF8 else { throw .notText }
         guard let key = unescape(cells[0]), let value = unescape(cells[1]) else {
-            throw InputError("a backslash escapes nothing (--dialect plain reads it as text)")
+            throw InputError(
+                namingOption: "a backslash escapes nothing (--dialect plain reads it as text)")
         }
         var record = TransferRecord(key: key, value: value)
         for cell in cells.dropFirst(2) {
             if cell.elementsEqual(base64Label) {
                 try record.decodeBase64()
             } else if !cell.starts(with: expiryLabel) {
-                throw InputError("a second tab (write \\t, or choose a column with --key)")
+                throw InputError(
+                    namingOption: "a second tab (write \\t, or choose a column with --key)")
             } else if keepsLifetime {
                 try record.setExpiry(cell.dropFirst(expiryLabel.count).lossyText)
             }

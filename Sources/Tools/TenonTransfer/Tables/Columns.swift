@@ -117,7 +117,7 @@ struct Columns {
                 ? "use --skip-notes if it is a note"
                 : "check its quotes, --delimiter, --key and --skip-lines"
             throw InputError(
-                "the table has \(names.count) columns, but the row with "
+                namingOption: "the table has \(names.count) columns, but the row with "
                     + "\(row.cells[0].lossyText.cited) has \(row.cells.count): \(other); "
                     + "--key with --ragged reads it as it is")
         }
@@ -133,7 +133,8 @@ struct Columns {
     func record(of row: Row, _ findings: inout Findings) throws(InputError) -> TransferRecord {
         guard row.cells.allSatisfy({ $0.isUTF8 }) else { throw .notText }
         guard !row.hasStrayQuote, !row.hasInnerQuotes || !isExport else {
-            throw InputError("text follows a closing quote (--dialect plain reads quotes as text)")
+            throw InputError(
+                namingOption: "text follows a closing quote (--dialect plain reads quotes as text)")
         }
         if options.dump != nil { try checkDumped(row) }
         try checkWidth(of: row, &findings)
@@ -147,18 +148,22 @@ struct Columns {
     private func checkDumped(_ row: Row) throws(InputError) {
         guard !row.lacksLineEnd else { throw .cutLine }
         guard !row.hasStrayEscape else {
-            throw InputError("this database writes no such escape: check the --dialect")
+            throw InputError(
+                namingOption: "this database writes no such escape: check the --dialect")
         }
         guard let value, row.nulls.contains(value) else { return }
         throw InputError(
-            "the value is NULL: store whole rows with --key alone, or omit the row with --skip-bad")
+            namingOption:
+                "the value is NULL: store whole rows with --key alone, or omit the row with --skip-bad"
+        )
     }
 
     private func plainRecord(of row: Row) throws(InputError) -> TransferRecord {
         let parts = [key] + furtherKeys
         if !options.appendsLine, let column = parts.first(where: { row[$0].isBlank }) {
             throw InputError(
-                "the key in column \(column + 1) is empty: choose another --key, or use "
+                namingOption:
+                    "the key in column \(column + 1) is empty: choose another --key, or use "
                     + "--append-line")
         }
         var cell = row[key]

@@ -111,7 +111,8 @@ struct TableParser: RecordParser {
             findings.note(.repeatedHeader, line: row.line, "the repeated header is skipped")
         case .skipped(let reason)?: findings.skip(line: row.line, reason)
         case .doubted(let problem)?: findings.doubtRow(.note, line: row.line, problem)
-        case .refused(let problem)?: findings.add(line: row.line) { _ in throw InputError(problem) }
+        case .refused(let problem)?:
+            findings.add(line: row.line) { _ in throw InputError(namingOption: problem) }
         case nil:
             findings.add(line: row.line) { findings in
                 let record = try columns.record(of: row, &findings)

@@ -1,5 +1,5 @@
 import ArgumentParser
-import Foundation
+import FoundationEssentials
 import TenonBackup
 import TenonClient
 import TenonKeys
@@ -15,7 +15,7 @@ struct BackupCommand: AsyncParsableCommand {
             A location is a folder, or s3://BUCKET/PATH. S3 needs AWS_ACCESS_KEY_ID and \
             AWS_SECRET_ACCESS_KEY, or a profile in ~/.aws with a key or a credential_process. \
             AWS_PROFILE, AWS_ENDPOINT_URL, AWS_REGION, AWS_SESSION_TOKEN, \
-            AWS_S3_ADDRESSING_STYLE and AWS_CA_BUNDLE are optional.
+            AWS_S3_ADDRESSING_STYLE, AWS_CA_BUNDLE, HTTPS_PROXY and NO_PROXY are optional.
 
             EXAMPLES
               tenon backup run --to /srv/backup
@@ -65,12 +65,13 @@ struct BackupLocation: ParsableArguments {
 extension BackupCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "Show the times that a backup can restore.",
             discussion: "The exit code is 1 if the agent has found a damaged or missing file.",
             example: "tenon backup list --from /srv/backup")
 
         @OptionGroup var location: BackupLocation
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         private typealias Window = (keyspace: String?, versions: ClosedRange<Timestamp>)
 
@@ -82,7 +83,7 @@ extension BackupCommand {
                 for name in catalog.damaged {
                     Console.note("warning: " + catalog.problem(with: name))
                 }
-                print(json ? self.json(catalog, windows).text : text(catalog, windows))
+                try output.show(fields(catalog, windows), text: text(catalog, windows))
                 guard let damage = catalog.knownDamage else { return }
                 throw Exit.negative.reporting(
                     "\(damage), so some of these times cannot be restored: see `tenon backup verify`"
@@ -101,20 +102,18 @@ extension BackupCommand {
                 + (rows.isEmpty ? catalog.reasonForNoWindow : table.description)
         }
 
-        private func json(_ catalog: Catalog, _ windows: [Window]) -> JSON {
-            let rows = windows.map { keyspace, versions -> JSON in
+        private func fields(_ catalog: Catalog, _ windows: [Window]) -> JSONFields {
+            let rows = windows.map { keyspace, versions -> JSONFields in
                 [
-                    "keyspace": keyspace.map(JSON.string) ?? .null,
-                    "from": .string(versions.lowerBound.text),
-                    "through": .string(versions.upperBound.text),
-                    "fromVersion": .integer(versions.lowerBound.rawValue),
-                    "throughVersion": .integer(versions.upperBound.rawValue),
+                    "keyspace": keyspace, "from": versions.lowerBound.text,
+                    "through": versions.upperBound.text,
+                    "fromVersion": versions.lowerBound.rawValue,
+                    "throughVersion": versions.upperBound.rawValue,
                 ]
             }
             return [
-                "cluster": .string("\(catalog.cluster ?? .none)"),
-                "rounds": .integer(catalog.rounds), "bytes": .integer(catalog.bytes),
-                "windows": .array(rows), "damaged": .strings(catalog.damaged),
+                "cluster": "\(catalog.cluster ?? .none)", "rounds": catalog.rounds,
+                "bytes": catalog.bytes, "windows": rows, "damaged": catalog.damaged,
             ]
         }
     }
@@ -125,6 +124,7 @@ extension BackupCommand {
 
     struct Verify: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "verify",
             abstract: "Read all files of a backup, and check their digests.",
             discussion: """
                 The exit code is 1 if a file is damaged or missing, or if the last round cannot be \
@@ -134,7 +134,7 @@ extension BackupCommand {
 
         @OptionGroup var location: BackupLocation
         @Flag(help: "Accept a backup without access rules.") var withoutAccessRules = false
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         func run() async throws {
             try await location.withCatalog(.files) { catalog, target in
@@ -144,12 +144,10 @@ extension BackupCommand {
                     Console.progress("\($0) of \(BackupCommand.text(ofRounds: rounds))")
                 }
                 Console.progressEnded()
-                if json {
-                    print(
-                        (["rounds": .integer(rounds), "problems": .strings(problems)] as JSON).text)
-                } else if problems.isEmpty {
-                    print("all files are whole: \(ByteSize.rounded(UInt64(catalog.bytes)))")
-                }
+                let answer: JSONFields = ["rounds": rounds, "problems": problems]
+                let size = ByteSize.rounded(UInt64(catalog.bytes))
+                try output.show(
+                    answer, text: problems.isEmpty ? "all files are whole: \(size)" : nil)
                 for problem in problems { Console.error(problem) }
                 guard problems.isEmpty else { throw Exit.negative }
             }
@@ -158,6 +156,7 @@ extension BackupCommand {
 
     struct Prune: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "prune",
             abstract: "Remove the rounds that only old times need.",
             discussion: """
                 A legal hold forbids this, and the two-person rule can. So the command asks the \
@@ -212,6 +211,7 @@ extension BackupCommand {
 
     struct End: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "end",
             abstract: "Make the cluster forget a backup. The files stay.",
             discussion: """
                 The cluster then holds no history for the backup, its alert ends, and its agent \

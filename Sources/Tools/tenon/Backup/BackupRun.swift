@@ -1,5 +1,5 @@
 import ArgumentParser
-import Foundation
+import FoundationEssentials
 import Glibc
 import TenonBackup
 import TenonClient
@@ -10,6 +10,7 @@ import TenonWire
 extension BackupCommand {
     struct Run: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "run",
             abstract: "Make a full backup, and then add the changes round after round.",
             discussion: """
                 The agent runs until you stop it. You can stop the agent at any moment. The next \
@@ -42,7 +43,7 @@ extension BackupCommand {
         var once = false
         @Flag(help: "Leave out the access rules and the audit log, which need the role auditor.")
         var withoutAccessRules = false
-        @Flag(help: "Print a line of JSON for each round.") var json = false
+        @OptionGroup var output: Output
 
         func validate() throws {
             try require(
@@ -52,7 +53,8 @@ extension BackupCommand {
 
         private var settings: BackupAgent.Settings {
             var settings = BackupAgent.Settings()
-            (settings.name, settings.isOnce) = (name, once)
+            settings.name = name
+            settings.isOnce = once
             settings.host = ProcessInfo.processInfo.hostName
             settings.every = every?.span ?? settings.every
             settings.fullEvery = fullEvery?.span ?? settings.fullEvery
@@ -118,7 +120,7 @@ extension BackupCommand {
                 let success = report.keyWarning == nil ? "can be restored" : "needs a stored key"
                 let state = report.isComplete ? success : "is not complete"
                 let size = ByteSize.rounded(UInt64(report.bytes))
-                print(json ? fields.text : "\(report.through.text) \(state); copied \(size)")
+                output.show(json: fields, text: "\(report.through.text) \(state); copied \(size)")
                 _ = PrintedText.flush()
                 if let warning = report.keyWarning { Console.note("warning: " + warning) }
                 for problem in report.problems.prefix(10) { Console.error(problem) }

@@ -19,7 +19,7 @@ struct BackupWait {
         guard let drop = directory.drops.first(where: { $0.keyspace == keyspace.id }),
             !directory.backups.isEmpty
         else { return }
-        let now = try await client.timeAndLogic(timeout: nil).time
+        let now = try await client.wallTime()
         let awaited = directory.backups.filter { $0.holds(drop.version, at: now) }
         let remedy = { (backup: BackupRecord) in
             "if its agent \(backup.agent) is down, start it, or run `tenon backup end \(backup.name)`"

@@ -53,7 +53,7 @@ struct RestoreCommand: AsyncParsableCommand {
     var allowOlderVersions = false
     @Flag(help: "Check the files, the policies and your rights, but write nothing.") var dryRun =
         false
-    @Flag(help: "Print JSON.") var json = false
+    @OptionGroup var output: Output
 
     func validate() throws {
         if let at, Timestamp(moment: at) == nil {
@@ -110,13 +110,13 @@ struct RestoreCommand: AsyncParsableCommand {
                 from: target, to: client, options, progress: Console.progress)
             guard !dryRun else {
                 let notes = try await restore.runDry(progress: Console.progress)
-                show([], of: restore, seconds: watch.seconds)
+                try show([], of: restore, seconds: watch.seconds)
                 for note in notes { Console.note("note: " + note) }
                 return
             }
             do {
                 let (keyspaces, notes) = try await restore.run(progress: Console.progress)
-                show(keyspaces, of: restore, seconds: watch.seconds)
+                try show(keyspaces, of: restore, seconds: watch.seconds)
                 for note in notes { Console.note("note: " + note) }
             } catch {
                 Console.progressEnded()
@@ -138,35 +138,33 @@ struct RestoreCommand: AsyncParsableCommand {
         }
     }
 
-    private func show(_ keyspaces: [Restore.Restored], of restore: Restore, seconds: Double) {
+    private func show(_ keyspaces: [Restore.Restored], of restore: Restore, seconds: Double) throws
+    {
         Console.progressEnded()
-        guard !json else { return print(fields(keyspaces, of: restore, seconds: seconds).text) }
-        guard !dryRun else { return print("\(restore.version.text) can be restored") }
+        let rows = keyspaces.map { keyspace -> JSONFields in
+            [
+                "name": keyspace.name, "records": keyspace.records, "bytes": keyspace.bytes,
+                "expired": keyspace.expired, "digest": "\(keyspace.digest)",
+            ]
+        }
+        let answer: JSONFields = [
+            "time": restore.version.text, "version": restore.version.rawValue,
+            "seconds": JSON.decimal(seconds, digits: 3), "keyspaces": rows,
+        ]
+        try output.show(answer, text: text(keyspaces, at: restore.version.text, seconds: seconds))
+    }
+
+    private func text(_ keyspaces: [Restore.Restored], at time: String, seconds: Double) -> String {
+        guard !dryRun else { return "\(time) can be restored" }
         let rows = keyspaces.map {
             [
                 $0.name, "\($0.records)", ByteSize.rounded(UInt64($0.bytes)), "\($0.expired)",
                 "\($0.digest)",
             ]
         }
-        print(TextTable(header: ["keyspace", "records", "size", "expired", "digest"], rows: rows))
-        print(
-            "\nrestored \(restore.version.text) in \(JSON.decimal(seconds, digits: 1).text) s; "
-                + "the cluster and the backup have equal digests")
-    }
-
-    private func fields(_ keyspaces: [Restore.Restored], of restore: Restore, seconds: Double)
-        -> JSON
-    {
-        let rows = keyspaces.map { keyspace -> JSON in
-            [
-                "name": .string(keyspace.name), "records": .integer(keyspace.records),
-                "bytes": .integer(keyspace.bytes), "expired": .integer(keyspace.expired),
-                "digest": .string("\(keyspace.digest)"),
-            ]
-        }
-        return [
-            "time": .string(restore.version.text), "version": .integer(restore.version.rawValue),
-            "seconds": .decimal(seconds, digits: 3), "keyspaces": .array(rows),
-        ]
+        let table = TextTable(
+            header: ["keyspace", "records", "size", "expired", "digest"], rows: rows)
+        return "\(table)\n\nrestored \(time) in \(JSON.decimal(seconds, digits: 1).text) s; "
+            + "the cluster and the backup have equal digests"
     }
 }

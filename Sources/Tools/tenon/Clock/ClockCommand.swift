@@ -25,13 +25,12 @@ struct ClockShow: AsyncParsableCommand {
         example: "tenon clock show --json")
 
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
 
     func run() async throws {
         try await connection.withClient(defaultTimeout: .seconds(3)) { client in
             let report = try await StatusReport(asking: client)
-            print(json ? report.clockJSON.text : report.clockTable)
+            try output.show(report.clockFields, text: report.clockTable)
             let clocks = report.nodes.compactMap(\.status?.clock)
             guard !clocks.isEmpty else { throw Exit.notApplied }
             guard clocks.allSatisfy({ $0.state == "agreed" }) else { throw Exit.negative }
@@ -102,14 +101,10 @@ struct ClockAccept: AsyncParsableCommand {
 
 extension StatusReport {
     /// The clocks of all nodes, for scripts.
-    var clockJSON: JSON {
-        let rows = nodes.map { node -> JSON in
-            [
-                "name": .string(node.node.name), "reachable": .bool(node.status != nil),
-                "clock": node.status?.clock.json ?? .null,
-            ]
+    var clockFields: [JSONFields] {
+        nodes.map {
+            ["name": $0.node.name, "reachable": $0.status != nil, "clock": $0.status?.clock.json]
         }
-        return .array(rows)
     }
 
     /// The clocks of all nodes for a person, with a row for each node.

@@ -6,6 +6,7 @@ import TenonText
 /// `tenon cluster`: nodes on this machine, for trials, tests and drills.
 struct Cluster: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "cluster",
         abstract: "Run a cluster on this machine, and stop, kill or add its nodes.",
         discussion: """
             EXAMPLE
@@ -99,8 +100,10 @@ struct ClusterStart: AsyncParsableCommand {
     @Option(help: "The number of tablets of a new cluster (default: 1).")
     var tablets: Int?
 
-    @Flag(help: "Print JSON.")
-    var json = false
+    @Flag(help: "Migrate data below cluster version 6, for good. Copy the folder first.")
+    var migrate = false
+
+    @OptionGroup var output: Output
 
     func validate() throws {
         if topology != nil, nodes != nil {
@@ -123,9 +126,10 @@ struct ClusterStart: AsyncParsableCommand {
                     nodes: nodes, basePort: try portOfFirstNode(), host: host, tablets: tablets,
                     serveOptions: try options.arguments(), topology: places)
                 request.hosts = hosts
+                request.migrates = migrate
                 return try await LocalCluster.start(directory: folder.directory, as: request)
             }
-            present(cluster)
+            try present(cluster)
         }
     }
 
@@ -139,23 +143,16 @@ struct ClusterStart: AsyncParsableCommand {
 
     private static let defaultBasePort = 7501
 
-    private func present(_ cluster: LocalCluster) {
+    private func present(_ cluster: LocalCluster) throws {
+        let answer: JSONFields = [
+            "directory": cluster.directory, "endpoints": cluster.endpoints,
+            "certs": cluster.certificates,
+        ]
         let endpoints = cluster.endpoints.joined(separator: ",")
-        if json {
-            let answer: JSON = [
-                "directory": .string(cluster.directory),
-                "endpoints": .array(cluster.endpoints.map { .string($0) }),
-                "certs": cluster.certificates.map(JSON.string) ?? .null,
-            ]
-            return print(answer.text)
-        }
-        print(
-            """
-            \(cluster.layout.nodes.count) nodes serve at \(endpoints)
-            export TENON_ENDPOINTS=\(endpoints)
-            """)
+        try output.show(answer, text: "\(cluster.layout.nodes.count) nodes serve at \(endpoints)")
+        output.say("export TENON_ENDPOINTS=\(endpoints)")
         if let certificates = cluster.certificates {
-            print("export TENON_CERTS=\(Console.field(certificates.quotedForShell))")
+            output.say("export TENON_CERTS=\(Console.field(certificates.quotedForShell))")
         }
     }
 }

@@ -13,29 +13,22 @@ struct ClusterStatus: AsyncParsableCommand {
 
     @OptionGroup var folder: ClusterFolder
 
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
 
     func run() async throws {
         try await reportingClusterErrors {
             let cluster = try await LocalCluster.open(directory: folder.directory)
                 .findingMissingNumbers()
             let rows = try await Row.all(of: cluster)
-            if json {
-                print(JSON.object([.init("nodes", .array(rows.map(\.json)))]).text)
-            } else {
-                print(rows.table)
-                for (row, node) in zip(rows, cluster.layout.nodes) {
-                    if let advice = row.advice(log: cluster.logPath(of: node)) {
-                        Console.note(advice)
-                    }
-                }
+            try output.show(["nodes": rows], text: rows.table.description)
+            for (row, node) in zip(rows, cluster.layout.nodes) {
+                if let advice = row.advice(log: cluster.logPath(of: node)) { output.note(advice) }
             }
             guard rows.allSatisfy(\.answers) else { throw ExitCode(1) }
         }
     }
 
-    /// The state of a node.
+    /// The state of a node. The JSON leaves unknown values out.
     struct Row: Hashable, ListRow {
         static let header = ["node", "address", "pid", "process", "answers", "leads", "tablets"]
 
@@ -73,19 +66,6 @@ struct ClusterStatus: AsyncParsableCommand {
             case .ended:
                 "\(name) does not run: start it with `tenon cluster restart \(name)`, or see \(log)"
             }
-        }
-
-        /// The members are in alphabetical order. Unknown values are left out.
-        var json: JSON {
-            var members: [JSON.Member] = [
-                .init("address", .string(address)), .init("answers", .bool(answers)),
-            ]
-            if let leads { members.append(.init("leads", .integer(leads))) }
-            members.append(.init("name", .string(name)))
-            if let pid { members.append(.init("pid", .integer(pid))) }
-            members.append(.init("process", .string(process.rawValue)))
-            if let tablets { members.append(.init("tablets", .integer(tablets))) }
-            return .object(members)
         }
 
         var cells: [String] {

@@ -1,8 +1,10 @@
 import ArgumentParser
-import Foundation
+import Subprocess
+import SystemPackage
 import TenonAuthority
 import TenonClient
 import TenonDeploy
+import TenonLocalCluster
 import TenonSecurity
 import TenonTerminal
 import TenonText
@@ -28,6 +30,9 @@ struct DeployApply: AsyncParsableCommand {
               tenon deploy apply --replace h2
             """)
 
+    /// The largest output of one command, in bytes.
+    private static let outputBytesMax = 16 << 20
+
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "The folder of `tenon deploy render`.")
     var folder: String = DeployCommand.standardFolder
@@ -46,7 +51,7 @@ struct DeployApply: AsyncParsableCommand {
     @Option(help: .time("How long to wait until the cluster answers (default: 2m)."))
     var wait: TimeOption?
     @Flag(help: "Print the commands, and run none.") var dryRun: Bool = false
-    @Flag(help: "Print JSON.") var json: Bool = false
+    @OptionGroup var output: Output
 
     func run() async throws {
         try await reportingErrors(isOrder: true) {
@@ -55,7 +60,7 @@ struct DeployApply: AsyncParsableCommand {
                 throw InputError("\(folder.path) has no topology: run `tenon deploy render FILE`")
             }
             let source = try folder.topology.read().array
-            let deployment = try await Deployment.read(source, from: folder.topology.path)
+            let deployment = try Deployment.read(source, from: folder.topology.path)
                 .deployment
             // The shell's variables may name another cluster.
             var connection = connection
@@ -66,7 +71,7 @@ struct DeployApply: AsyncParsableCommand {
             let plan = try Convergence(deployment, in: folder, cluster, consent)
             for command in dryRun ? [] : plan.commands {
                 let isFirstGrant = !isGranted && command.starts(with: ["access", "grant"])
-                try run(
+                try await run(
                     command, isFirstGrant ? keys.admin : keys[Convergence.duty(for: command)],
                     folder)
             }
@@ -76,7 +81,7 @@ struct DeployApply: AsyncParsableCommand {
                     let members = try await client.describeAtLeader().nodes.map(\.name)
                     steps = try kubectl.follow(plan, members: members)
                 }
-                if steps.isEmpty, !json { print("note: \(kubectl.reminder)") }
+                if steps.isEmpty { output.say("note: \(kubectl.reminder)") }
             }
             try conclude(plan, folder, next: steps)
         }
@@ -93,26 +98,18 @@ struct DeployApply: AsyncParsableCommand {
     /// Runs a command of this program. Its output goes to standard error, as progress.
     private func run(
         _ command: [String], _ connection: ConnectionOptions, _ folder: DeploymentFolder
-    )
-        throws
-    {
+    ) async throws {
         Console.note("$ " + Self.text(of: command))
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/proc/self/exe").resolvingSymlinksInPath()
-        process.arguments = command
-        var environment = ProcessInfo.processInfo.environment
-        environment["TENON_ENDPOINTS"] = connection.endpoints
-        environment["TENON_CERTS"] = connection.certs
-        environment["TENON_CA"] = folder.authority.path
-        process.environment = environment
-        let output = Foundation.Pipe()
-        process.standardOutput = output
-        try process.run()
-        let said = String(
-            decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
-        for line in said.split(separator: "\n") { Console.note(String(line)) }
-        process.waitUntilExit()
-        guard process.terminationReason == .exit, process.terminationStatus == 0 else {
+        let child = try await Subprocess.run(
+            .path(FilePath(ProcessLauncher.ownExecutable())), arguments: Arguments(command),
+            environment: .inherit.updating([
+                "TENON_ENDPOINTS": connection.endpoints, "TENON_CERTS": connection.certs,
+                "TENON_CA": folder.authority.path,
+            ]),
+            input: .currentStandardInput, output: .string(limit: Self.outputBytesMax),
+            error: .currentStandardError)
+        for line in child.standardOutput.split(separator: "\n") { Console.note(String(line)) }
+        guard child.terminationStatus.isSuccess else {
             throw Exit.unknown.reporting(
                 "`\(Self.text(of: command))` has failed: correct the cause, and repeat "
                     + "`tenon deploy apply`, which continues there")
@@ -129,18 +126,14 @@ struct DeployApply: AsyncParsableCommand {
             notes.append("move \(folder.recoveryKey.path) offline, and apart from the backups")
         }
         let commands = plan.commands.map(Self.text)
-        if json {
-            let answer: JSON = [
-                "commands": .strings(commands), "joining": .strings(plan.joining),
-                "unlisted": .strings(plan.unlisted), "lifted": .strings(plan.lifted),
-                "notes": .strings(notes), "next": .strings(next), "dryRun": .bool(dryRun),
-            ]
-            print(answer.text)
-        } else {
-            for command in dryRun ? commands : [] { print("would run: \(command)") }
-            for note in notes { print("note: \(note)") }
-            for step in next { print("next: \(step)") }
-        }
+        let answer: JSONFields = [
+            "commands": commands, "joining": plan.joining, "unlisted": plan.unlisted,
+            "lifted": plan.lifted, "notes": notes, "next": next, "dryRun": dryRun,
+        ]
+        try output.show(answer, text: nil)
+        for command in dryRun ? commands : [] { output.say("would run: \(command)") }
+        for note in notes { output.say("note: \(note)") }
+        for step in next { output.say("next: \(step)") }
         guard plan.joining.isEmpty else {
             throw Exit.negative.reporting(
                 "\(plan.joining.joined(separator: ", ")) must join: start the nodes with their "
@@ -156,8 +149,6 @@ struct DeployApply: AsyncParsableCommand {
                 "keyspace \(name) differs from the file, because its --ack is lifted: when both "
                     + "sites answer, end the lift with `tenon keyspace alter \(name) --ack`")
         }
-        if !json, next.isEmpty, !dryRun || commands.isEmpty {
-            print("the cluster matches the file")
-        }
+        if next.isEmpty, !dryRun || commands.isEmpty { output.say("the cluster matches the file") }
     }
 }

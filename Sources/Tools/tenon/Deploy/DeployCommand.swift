@@ -24,6 +24,7 @@ struct DeployCommand: AsyncParsableCommand {
 
     struct Render: AsyncParsableCommand {
         static let configuration: CommandConfiguration = CommandConfiguration(
+            commandName: "render",
             abstract: "Check a topology file, and write all files that its hosts need.",
             discussion: """
                 The command states the losses that each keyspace will survive. It needs no \
@@ -41,27 +42,26 @@ struct DeployCommand: AsyncParsableCommand {
         @Option(help: .dir("The folder for the files.")) var out: String = standardFolder
         @Flag(help: "Check the file and list the changes, but write nothing.")
         var dryRun: Bool = false
-        @Flag(help: "Print JSON.") var json: Bool = false
+        @OptionGroup var output: Output
 
         func run() async throws {
             try await reportingErrors(isOrder: false) {
                 let source = try PrivateFile(path: file).read().array
-                let (deployment, survival) = try await Deployment.read(source, from: file)
+                let (deployment, survival) = try Deployment.read(source, from: file)
                 let rendering = try Rendering(
                     deployment, source: source, in: DeploymentFolder(out), isDryRun: dryRun)
-                let answer: JSON = [
-                    "survival": survival.json, "warnings": .strings(deployment.warnings),
-                    "recoveryPoints": .strings(survival.recoveryPoints),
-                    "changed": .strings(rendering.changes), "dryRun": .bool(dryRun),
+                let answer: JSONFields = [
+                    "survival": survival, "warnings": deployment.warnings,
+                    "recoveryPoints": survival.recoveryPoints, "changed": rendering.changes,
+                    "dryRun": dryRun,
                 ]
-                guard !json else { return print(answer.text) }
-                print(deployment.layout.description + "\n")
-                print(([survival.text] + survival.recoveryPoints).joined(separator: "\n"))
-                for warning in deployment.warnings { print("warning: \(warning)") }
-                print(summary(of: rendering.changes))
+                try output.show(answer, text: deployment.layout.description + "\n")
+                output.say(([survival.text] + survival.recoveryPoints).joined(separator: "\n"))
+                for warning in deployment.warnings { output.say("warning: \(warning)") }
+                output.say(summary(of: rendering.changes))
                 guard !dryRun, !rendering.changes.isEmpty else { return }
                 let steps = KubectlSteps(deployment, in: DeploymentFolder(out))?.afterRendering
-                for step in steps ?? [] { print("next: \(step)") }
+                for step in steps ?? [] { output.say("next: \(step)") }
             }
         }
 
@@ -79,11 +79,11 @@ struct DeployCommand: AsyncParsableCommand {
 
 extension Deployment {
     /// Reads and checks the bytes of the topology file at `path`.
-    static func read(_ source: [UInt8], from path: String) async throws(InputError) -> (
+    static func read(_ source: [UInt8], from path: String) throws(InputError) -> (
         deployment: Deployment, survival: TopologyCheck
     ) {
         do throws(JSONError) {
-            let deployment = try await DeploymentReader.read(source) { options throws(JSONError) in
+            let deployment = try DeploymentReader.read(source) { options throws(JSONError) in
                 do {
                     return try PolicyOptions.parse(options).settings
                 } catch {

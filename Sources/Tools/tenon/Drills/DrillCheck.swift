@@ -1,5 +1,5 @@
 import ArgumentParser
-import Foundation
+import FoundationEssentials
 import TenonAudit
 import TenonClient
 import TenonCore
@@ -32,7 +32,7 @@ struct DrillCheck: AsyncParsableCommand {
     var audit: String?
     @Option(help: .file("The CAs to trust (default: those of --certs)."))
     var authorities: String?
-    @Flag(help: "Print JSON.") var json = false
+    @OptionGroup var output: Output
 
     private typealias File = (path: String, digest: String)
 
@@ -52,7 +52,7 @@ struct DrillCheck: AsyncParsableCommand {
                     best = (result, matches(result))
                 }
             }
-            present(files, best.result)
+            try present(files, best.result)
             guard best.count == files.count else { throw Exit.negative }
         }
     }
@@ -92,38 +92,35 @@ struct DrillCheck: AsyncParsableCommand {
         }
     }
 
-    private func present(_ files: [File], _ result: SignedResult?) {
+    private func present(_ files: [File], _ result: SignedResult?) throws {
         func isKnown(_ file: File) -> Bool { result?.digests.contains(file.digest) == true }
-        let rows = files.map { file -> JSON in
+        let rows = files.map { file -> JSONFields in
+            ["path": file.path, "sha256": file.digest, "unchanged": isKnown(file)]
+        }
+        let record = result.map { result -> JSONFields in
             [
-                "path": .string(file.path), "sha256": .string(file.digest),
-                "unchanged": .bool(isKnown(file)),
+                "number": result.record, "time": result.event.time.text,
+                "principal": result.event.principal, "result": result.outcome,
             ]
         }
-        let record = result.map { result -> JSON in
-            [
-                "number": .integer(result.record), "time": .string(result.event.time.text),
-                "principal": .string(result.event.principal), "result": .string(result.outcome),
-            ]
-        }
-        let answer: JSON = [
-            "unchanged": .bool(files.allSatisfy(isKnown)), "files": .array(rows),
-            "record": record ?? .null,
+        let answer: JSONFields = [
+            "unchanged": files.allSatisfy(isKnown), "files": rows, "record": record,
         ]
-        guard !json else { return print(answer.text) }
         guard let result else {
-            return print(
-                """
-                \(Console.field(file)): NOT IN THE AUDIT LOG
-                The report was changed, belongs to another cluster, or was never recorded.
-                If the log was trimmed, name an older export with --audit.
-                """)
+            return try output.show(
+                answer,
+                text: """
+                    \(Console.field(file)): NOT IN THE AUDIT LOG
+                    The report was changed, belongs to another cluster, or was never recorded.
+                    If the log was trimmed, name an older export with --audit.
+                    """)
         }
-        for file in files {
-            print("\(Console.field(file.path)): \(isKnown(file) ? "unchanged" : "CHANGED")")
+        let lines = files.map {
+            "\(Console.field($0.path)): \(isKnown($0) ? "unchanged" : "CHANGED")"
         }
-        print(
+        let signed =
             "signed record \(result.record): \(result.outcome), by \(result.event.principal) "
-                + "at \(result.event.time.secondsText)")
+            + "at \(result.event.time.secondsText)"
+        try output.show(answer, text: (lines + [signed]).joined(separator: "\n"))
     }
 }

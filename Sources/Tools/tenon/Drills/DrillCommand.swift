@@ -26,19 +26,13 @@ struct DrillList: ParsableCommand {
         abstract: "List all drills.",
         example: "tenon drill list")
 
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
 
     func run() throws {
-        if json {
-            let drills: [JSON] = DrillPlan.all.map {
-                ["name": .string($0.name), "summary": .string($0.summary)]
-            }
-            print(JSON.object([.init("drills", .array(drills))]).text)
-        } else {
-            let rows = DrillPlan.all.map { [$0.name, $0.summary] }
-            print(TextTable(header: ["drill", "fault"], rows: rows))
-            print("To drill a deployed cluster with your own fault, use `tenon drill run custom`.")
-        }
+        let drills = DrillPlan.all.map { ["name": $0.name, "summary": $0.summary] }
+        let rows = DrillPlan.all.map { [$0.name, $0.summary] }
+        try output.show(
+            ["drills": drills], text: TextTable(header: ["drill", "fault"], rows: rows).description)
+        output.say("To drill a deployed cluster with your own fault, use `tenon drill run custom`.")
     }
 }

@@ -1,5 +1,4 @@
 import ArgumentParser
-import Foundation
 import TenonClient
 import TenonDrillSuite
 import TenonLocalCluster
@@ -139,7 +138,7 @@ struct CustomDrillOptions: ParsableArguments {
         drill.recoveryTimeout = recoveryTimeout?.duration ?? drill.recoveryTimeout
         (drill.seed, drill.historyPath) = (run.seed ?? drill.seed, run.history)
         drill.application = run.application.value
-        if !run.json { drill.progress = { Console.note($0) } }
+        drill.progress = { [output = run.output] in output.note($0) }
         return drill
     }
 
@@ -194,7 +193,7 @@ extension DrillRun {
         let plan = try await custom.connection.connecting(custom.drill(of: self)) {
             try await $0.plan(on: $1)
         }
-        print(json ? try JSONText.encode(plan, pretty: false) : plan.text)
+        try output.show(plan, text: plan.text)
     }
 
     /// Runs the drill `custom`, and files its report.
@@ -208,7 +207,7 @@ extension DrillRun {
                 }
             }
             let filing = try DrillFiling(result)
-            print(json ? filing.line : result.text)
+            try output.show(filing.report, text: result.text)
             do {
                 try await filing.file(at: report, recordingWith: client) { Console.note($0) }
             } catch  where result.verdict == .failed {
@@ -242,8 +241,7 @@ struct DrillFinish: AsyncParsableCommand {
     @Option(help: .time("The longest wait for a healthy cluster (default: 10s; after --heal, 5m)."))
     var recoveryTimeout: TimeOption?
 
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
 
     func validate() throws { try requireText(["--heal": heal]) }
 
@@ -253,11 +251,11 @@ struct DrillFinish: AsyncParsableCommand {
         drill.recoveryTimeout =
             recoveryTimeout?.duration ?? (heal == nil ? .seconds(10) : drill.recoveryTimeout)
         drill.application.say = { Console.note($0) }
-        if !json { drill.progress = drill.application.say }
+        drill.progress = { [output] in output.note($0) }
         try await reportingClusterErrors {
             let isFound = try await connection.connecting(drill) { try await $0.finish(on: $1) }
             let text = isFound ? "the drill is finished" : "no drill is unfinished"
-            print(json ? try JSONText.encode(["found": isFound], pretty: false) : text)
+            try output.show(["found": isFound], text: text)
         }
     }
 }

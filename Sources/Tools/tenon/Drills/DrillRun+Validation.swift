@@ -51,6 +51,9 @@ extension DrillRun {
         if drill == DrillPlan.burst.name, minutes.map({ $0 * 60 }) ?? seconds ?? 0 > 600 {
             throw ValidationError("A burst lasts at most 10 minutes: the drill keeps every answer.")
         }
+        if drill == DrillPlan.burst.name, history != nil {
+            throw ValidationError("burst records no history of its requests: omit --history.")
+        }
         if drill == DrillPlan.everything.name,
             (seconds ?? minutes ?? tablets) != nil || history != nil
         {
@@ -98,6 +101,6 @@ extension DrillRun {
                 "the temporary folders are in memory (tmpfs), and the nodes need a disk: set TMPDIR "
                     + "to a folder on a disk")
         }
-        if !json { Console.note("starting a temporary cluster on this machine") }
+        output.note("starting a temporary cluster on this machine")
     }
 }

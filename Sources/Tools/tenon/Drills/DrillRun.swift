@@ -1,5 +1,5 @@
 import ArgumentParser
-import Foundation
+import FoundationEssentials
 import TenonClient
 import TenonDrillSuite
 import TenonLocalCluster
@@ -104,8 +104,7 @@ struct DrillRun: AsyncParsableCommand {
     @OptionGroup(title: "Your application") var application: ApplicationOptions
     @OptionGroup(title: "The drill custom") var custom: CustomDrillOptions
 
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
 
     /// The argument that replaces the name of a drill, as in `tenon drill run scenario transfer`.
     static let suite = "scenario"
@@ -228,7 +227,7 @@ struct DrillRun: AsyncParsableCommand {
         if let seed { runner.seed = seed }
         runner.historyPath = history
         runner.isNegativeControl = negativeControl
-        if !json { runner.progress = { Console.note($0) } }
+        runner.progress = { [output] in output.note($0) }
         runner.warn = { Console.note($0) }
         return runner
     }
@@ -261,9 +260,9 @@ struct DrillRun: AsyncParsableCommand {
     }
 
     /// Prints the result, and then files the report. So an error cannot hide the result.
-    private func present(_ result: DrillResult) async throws {
+    private func present(_ result: DrillReport) async throws {
         let filing = try DrillFiling(result)
-        print(json ? filing.line : result.text)
+        try output.show(filing.report, text: result.text)
         guard usesRunningCluster, !negativeControl else {
             return try await filing.file(at: report, recordingWith: nil, note: Console.note)
         }

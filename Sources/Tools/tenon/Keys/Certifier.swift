@@ -1,5 +1,5 @@
 import ArgumentParser
-import Foundation
+import FoundationEssentials
 import TenonAudit
 import TenonBackup
 import TenonClient
@@ -31,7 +31,8 @@ struct Certifier {
     /// Writes and prints the certificate. Throws ``Exit/negative`` unless all nodes have finished.
     ///
     /// - Parameter id: nil for the last destroyed keyspace with this name.
-    func issue(for name: String, _ id: KeyspaceID?, to file: PrivateFile, asJSON: Bool) async throws
+    func issue(for name: String, _ id: KeyspaceID?, to file: PrivateFile, _ output: Output)
+        async throws
     {
         let namesakes = report.plan?.destructions.filter { $0.name == name } ?? []
         guard let deed = namesakes.last(where: { $0.keyspace == id ?? $0.keyspace }) else {
@@ -56,11 +57,11 @@ struct Certifier {
         for node in report.nodes { certificate.nodes.append(await evidence(of: node, deed)) }
         certificate.mayRemain =
             copiesOnDisks(certificate) + copies.sentences(after: removals) + Self.otherCopies
-        let content = try certificate.file(signedBy: officer).text
-        try file.write(Bytes(content + "\n"))
+        let content = try certificate.file(signedBy: officer)
+        try file.write(Bytes(content.text + "\n"))
         let kind = officer == nil ? "unsigned (--insecure)" : "signed"
         let place = "the \(kind) certificate is in \(Console.field(file.path))"
-        print(asJSON ? content : "\(certificate.text)\n\(place)")
+        output.show(json: content, text: "\(certificate.text)\n\(place)")
         guard certificate.isComplete else { throw Exit.negative }
     }
 

@@ -32,6 +32,7 @@ struct KeyCommand: AsyncParsableCommand {
 
     struct Enable: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "enable",
             abstract: "Encrypt all files of all nodes, while the cluster serves.",
             discussion: """
                 Encryption cannot be turned off. If the master key is lost, the data is lost. \
@@ -61,7 +62,6 @@ struct KeyCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await change.connection.withClient { client in
-                try await client.describe().requireLogic(.aging, or: "cannot encrypt")
                 let (report, late) = try await client.checkMasterKeys()
                 let cipher = chosen ?? report.plan?.cipher ?? .aes256GCM
                 let down = report.nodes.filter { $0.status == nil && !allowDown }.map {
@@ -72,7 +72,7 @@ struct KeyCommand: AsyncParsableCommand {
                     throw InputError("nothing was changed: " + obstacles.joined(separator: "; "))
                 }
                 guard !change.dryRun else {
-                    return change.showIntention(
+                    return try change.showIntention(
                         "encrypt the files of \(report.nodes.count) nodes with \(cipher.name)",
                         warnings: change.warnOfSilence(among: report.nodes))
                 }
@@ -83,6 +83,7 @@ struct KeyCommand: AsyncParsableCommand {
 
     struct Rotate: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "rotate",
             abstract: "Replace the data keys, and rewrite the files that use the old keys.",
             discussion: """
                 Each node deletes an old key as soon as none of its files needs the key. Backups \
@@ -104,7 +105,7 @@ struct KeyCommand: AsyncParsableCommand {
                 let directory = try await client.encryptedDirectory()
                 if let keyspace { _ = try directory.requireKeyspace(named: keyspace) }
                 guard !change.dryRun else {
-                    return change.showIntention(
+                    return try change.showIntention(
                         "rewrite \(keyspace.map { "the tables of \($0)" } ?? "all files") with "
                             + "new keys on \(directory.nodes.count) nodes",
                         warnings: await change.warnOfSilence(client))
@@ -124,6 +125,7 @@ struct KeyCommand: AsyncParsableCommand {
 
     struct Rewrap: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "rewrap",
             abstract: "Protect the data keys with the present master key. No data is rewritten.",
             discussion: """
                 First add the new master key as the first line of each node's key file, or rotate \
@@ -149,7 +151,7 @@ struct KeyCommand: AsyncParsableCommand {
                         throw Exit.negative.reporting(
                             "a rewrap would not end: " + obstacles.joined(separator: "; "))
                     }
-                    return change.showIntention(
+                    return try change.showIntention(
                         "let \(report.nodes.count) nodes ask for their master key again",
                         warnings: change.warnOfSilence(among: report.nodes))
                 }
@@ -172,6 +174,7 @@ struct KeyCommand: AsyncParsableCommand {
 
     struct Export: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "export",
             abstract: "Write the keys that open the backups to a file.",
             discussion: """
                 The file opens backups without the cluster and without the master key. It opens no \
@@ -208,16 +211,10 @@ struct KeyCommand: AsyncParsableCommand {
         private func save(to file: PrivateFile, _ directory: Directory, _ client: TenonClient)
             async throws -> Int
         {
-            let canConfirm = directory.logic.inForce >= .combining
-            if !canConfirm {
-                // Such nodes count the keys at once, so a trial must find an unwritable file.
-                try file.write(KeyExport.text(of: [], cluster: directory.cluster).revealed)
-                try file.remove()
-            }
             for _ in 0..<Self.attemptsMax {
-                let keys = try await client.keys(canConfirm ? .beginExport : .export)
+                let keys = try await client.keys(.beginExport)
                 try file.write(KeyExport.text(of: keys, cluster: directory.cluster).revealed)
-                let confirmed = canConfirm ? try await client.keys(.confirmExport) : keys
+                let confirmed = try await client.keys(.confirmExport)
                 if confirmed.map(\.id) == keys.map(\.id) { return keys.count }
             }
             throw TenonError(
@@ -227,6 +224,7 @@ struct KeyCommand: AsyncParsableCommand {
 
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "status",
             abstract: "Show how far each node has encrypted its files.",
             discussion: """
                 Each node first tries its master key. The exit code is 1 if the cluster is not \
@@ -236,12 +234,12 @@ struct KeyCommand: AsyncParsableCommand {
             example: "tenon key status --json")
 
         @OptionGroup var connection: ConnectionOptions
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         func run() async throws {
             try await connection.withClient(isOrder: false) { client in
                 let (report, late) = try await client.checkMasterKeys()
-                print(json ? report.json.text : report.text)
+                output.show(json: report.json, text: report.text)
                 for node in late { Console.error(KeyCommand.lateness(of: node)) }
                 guard report.plan != nil, report.unsettled.isEmpty, late.isEmpty else {
                     throw Exit.negative

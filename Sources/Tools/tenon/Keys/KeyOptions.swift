@@ -1,5 +1,5 @@
 import ArgumentParser
-import Foundation
+import FoundationEssentials
 import TenonClient
 import TenonKeys
 import TenonOperations
@@ -36,15 +36,14 @@ struct KeyChangeOptions: ParsableArguments {
     @Option(help: .time("How long to wait for the end (default: 1h)."))
     var wait: TimeOption?
     @Flag(help: "Show what the command would do, and change nothing.") var dryRun = false
-    @Flag(help: "Print JSON.") var json = false
+    @OptionGroup var output: Output
 
     /// Prints the result of `--dry-run`.
-    func showIntention(_ intention: String, warnings: [String] = []) {
-        let answer: JSON = [
-            "dryRun": true, "would": .string(intention),
-            "warnings": .array(warnings.map(JSON.string)),
-        ]
-        print(json ? answer.text : "would \(Console.field(intention))")
+    func showIntention(_ intention: String, warnings: [String] = [], adding more: JSONFields = [:])
+        throws
+    {
+        let answer: JSONFields = ["dryRun": true, "would": intention, "warnings": warnings]
+        try output.show(answer.adding(more), text: "would \(Console.field(intention))")
     }
 
     /// Warns of the nodes that would not finish a change, and returns the warnings.
@@ -71,7 +70,7 @@ struct KeyChangeOptions: ParsableArguments {
 
     /// Prints a report. Throws ``Exit/negative`` unless all nodes have finished.
     func conclude(with report: EncryptionReport) throws {
-        print(json ? report.json.text : report.text)
+        output.show(json: report.json, text: report.text)
         guard report.unfinished.isEmpty else { throw Exit.negative }
     }
 }

@@ -12,6 +12,7 @@ extension KeyspaceCommand {
     /// `tenon keyspace destroy`: drops a keyspace, destroys its keys, and writes a certificate.
     struct Destroy: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "destroy",
             abstract: "Delete a keyspace, destroy its keys, and write a signed certificate.",
             discussion: """
                 Afterwards, no key of the cluster opens the keyspace's files or backups. The \
@@ -59,7 +60,7 @@ extension KeyspaceCommand {
                 let report = try await change.follow(.destroy(keyspace: name, id), client)
                 do {
                     try await Certifier(change.connection, client, report, reachable: reachable)
-                        .issue(for: name, id, to: file, asJSON: change.json)
+                        .issue(for: name, id, to: file, change.output)
                 } catch let error where !(error is ExitCode) {
                     throw Exit.negative.reporting(
                         "\(name) is being destroyed, but has no certificate (\(error)): run "
@@ -73,17 +74,14 @@ extension KeyspaceCommand {
             let warnings = await change.warnOfSilence(client)
             let intention =
                 "delete keyspace \(name) (number \(id)), and destroy the keys of its files and backups"
-            guard change.json else {
-                change.showIntention(intention)
+            guard change.output.isJSON else {
+                try change.showIntention(intention)
                 return try await change.connection.rehearse(action, client)
             }
             let verdict = try await change.connection.verdict(on: action, client)
-            let answer: JSON = [
-                "dryRun": true, "would": .string(intention), "allowed": .bool(verdict.isAllowed),
-                "reason": verdict.text.map(JSON.string) ?? .null,
-                "warnings": .array(warnings.map(JSON.string)),
-            ]
-            print(answer.text)
+            try change.showIntention(
+                intention, warnings: warnings,
+                adding: ["allowed": verdict.isAllowed, "reason": verdict.text])
             guard verdict.isAllowed else { throw Exit.negative }
         }
 

@@ -3,6 +3,7 @@ import TenonAudit
 import TenonBackup
 import TenonClient
 import TenonCore
+import TenonDataDirectory
 import TenonFolders
 import TenonLocalCluster
 import TenonNode
@@ -22,6 +23,7 @@ struct PurgeCommand: AsyncParsableCommand {
 
     struct Certify: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "certify",
             abstract: "Write a new certificate for a keyspace that was destroyed earlier.",
             discussion: """
                 The command first removes the keyspace's wrapped keys from the backups that it \
@@ -34,7 +36,7 @@ struct PurgeCommand: AsyncParsableCommand {
         @Option(help: .file("The new file.")) var out: String
         @Option(help: "The number of the keyspace (default: the last one with this name).")
         var number: UInt32?
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
         @Argument(help: "The name of the keyspace.") var name: String
 
         func run() async throws {
@@ -42,14 +44,14 @@ struct PurgeCommand: AsyncParsableCommand {
                 let report = try await StatusReport(asking: client).encryption
                 let reachable = try await backups.locations(of: client.describe().cluster)
                 try await Certifier(connection, client, report, reachable: reachable).issue(
-                    for: name, number.map { KeyspaceID($0) }, to: PrivateFile(new: out),
-                    asJSON: json)
+                    for: name, number.map { KeyspaceID($0) }, to: PrivateFile(new: out), output)
             }
         }
     }
 
     struct Verify: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "verify",
             abstract: "Check a certificate of destruction, and search directories for remains.",
             discussion: """
                 The command needs no cluster, and changes no file. In a data directory, it \
@@ -74,7 +76,7 @@ struct PurgeCommand: AsyncParsableCommand {
         @Option(parsing: .singleValue, help: "A data directory or a backup. May be repeated.")
         var data: [String] = []
         @Option(help: "A text that the keyspace contained.") var canary: String?
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
         @Argument(help: "The file that `tenon keyspace destroy` wrote.") var certificate: String
 
         func validate() throws {
@@ -88,6 +90,7 @@ struct PurgeCommand: AsyncParsableCommand {
             try await reportingErrors(isOrder: false) {
                 let (checked, officer) = try check()
                 let (findings, closed) = try await remains(of: checked)
+                // The certificate keeps the bytes that its signature covers.
                 let answer: JSON = [
                     "certificate": checked.json, "signedBy": .string("\(officer)"),
                     "searched": .strings(data), "found": .strings(findings),
@@ -102,7 +105,7 @@ struct PurgeCommand: AsyncParsableCommand {
                     ["the signatures of \(officer) and of the nodes are valid"]
                     + gaps + (isClean ? ["\(subject) is found in \(places)"] : [])
                 let report = [checked.text] + (lines + findings).map(Console.field)
-                print(json ? answer.text : report.joined(separator: "\n"))
+                output.show(json: answer, text: report.joined(separator: "\n"))
                 guard checked.isComplete, findings.isEmpty else { throw Exit.negative }
             }
         }

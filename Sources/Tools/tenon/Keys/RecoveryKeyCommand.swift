@@ -25,6 +25,7 @@ struct RecoveryKeyCommand: AsyncParsableCommand {
 
     struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "create",
             abstract: "Write a new recovery key to a file, and let the cluster use it.",
             discussion: """
                 Keep the file offline, and apart from the backups. The exit code is 1 if a node \
@@ -71,6 +72,7 @@ struct RecoveryKeyCommand: AsyncParsableCommand {
 
     struct Show: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "show",
             abstract: "Show the cluster's recovery key, and the key of each backup.",
             discussion: """
                 The exit code is 1 if the cluster has no recovery key, or if the file has another one.
@@ -80,7 +82,7 @@ struct RecoveryKeyCommand: AsyncParsableCommand {
         @OptionGroup var connection: ConnectionOptions
         @Option(help: .file("Compare a stored key with the cluster's."))
         var check: String?
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         func run() async throws {
             try await connection.withClient(isOrder: false) { client in
@@ -88,7 +90,7 @@ struct RecoveryKeyCommand: AsyncParsableCommand {
                 // This request fails for a principal from which the directory hides the key.
                 _ = try await client.keys(.list)
                 let custody = try await client.describeAtLeader().custody
-                print(json ? fields(custody).text : text(custody))
+                try output.show(fields(custody), text: text(custody))
                 guard let present = custody.recipient?.fingerprint else { throw Exit.negative }
                 guard let check, let stored, stored != present else { return }
                 throw Exit.negative.reporting("\(check) has another recovery key: \(stored)")
@@ -106,17 +108,16 @@ struct RecoveryKeyCommand: AsyncParsableCommand {
                 + (rows.isEmpty ? "" : "\n\(table)")
         }
 
-        private func fields(_ custody: KeyCustody) -> JSON {
-            let backups = custody.places.map { place -> JSON in
+        private func fields(_ custody: KeyCustody) -> JSONFields {
+            let backups = custody.places.map { place -> JSONFields in
                 [
-                    "host": .string(place.host), "location": .string(place.location),
-                    "recoveryKey": place.generation == 0 ? .null : .string(place.recoveryKey),
+                    "host": place.host, "location": place.location,
+                    "recoveryKey": place.generation == 0 ? nil : place.recoveryKey,
                 ]
             }
             return [
-                "recoveryKey": custody.recipient.map { .string($0.fingerprint) } ?? .null,
-                "sinceMs": custody.recipient.map { .integer($0.generation) } ?? .null,
-                "backups": .array(backups),
+                "recoveryKey": custody.recipient?.fingerprint,
+                "sinceMs": custody.recipient?.generation, "backups": backups,
             ]
         }
     }
@@ -133,7 +134,6 @@ struct RecoveryKeyOptions: ParsableArguments {
     /// - Parameter key: nil for a new key.
     func prepare(for key: RecoveryKey?, _ client: TenonClient) async throws -> Bool {
         let directory = try await client.encryptedDirectory()
-        try directory.requireLogic(.combining, or: "takes no recovery key")
         let present = directory.custody.recipient?.fingerprint
         if key == nil || present != key?.recipient.fingerprint {
             if let present, !replace {
@@ -144,7 +144,9 @@ struct RecoveryKeyOptions: ParsableArguments {
                 throw Exit.negative.reporting(verdict.text ?? "the nodes would refuse")
             }
         }
-        if change.dryRun { change.showIntention("let this recovery key open all later backups") }
+        if change.dryRun {
+            try change.showIntention("let this recovery key open all later backups")
+        }
         return !change.dryRun
     }
 
@@ -152,13 +154,11 @@ struct RecoveryKeyOptions: ParsableArguments {
     func set(_ key: RecoveryKey, in file: String, _ client: TenonClient) async throws {
         let report = try await change.follow(.custody(.setRecipient(key.recipient)), client)
         let (name, late) = (key.recipient.fingerprint, report.unfinished.map(\.node.name))
-        let fields: JSON = [
-            "recoveryKey": .string(name), "file": .string(file), "unconfirmed": .strings(late),
-        ]
+        let fields: JSONFields = ["recoveryKey": name, "file": file, "unconfirmed": late]
         let text =
             "recovery key \(name) opens each backup from its next round on\n"
             + "keep \(Console.field(file)) offline, and apart from the backups"
-        print(change.json ? fields.text : text)
+        try change.output.show(fields, text: text)
         if replace {
             Console.note(
                 "note: store the new key NOW: unless a legal hold exists, the former key stops "

@@ -1,4 +1,5 @@
-import Foundation
+import Glibc
+import SystemPackage
 import TenonTerminal
 
 /// The system calls with which `tenon lock` and its guard start and await processes.
@@ -14,7 +15,7 @@ enum ChildProcesses {
         // Swift does not import prctl(2), because the function is variadic. On Linux, integers
         // pass to such a function like fixed arguments.
         typealias Control = @convention(c) (Int32, UInt, UInt, UInt, UInt) -> Int32
-        guard let symbol = unsafe dlsym(nil, "prctl") else { throw POSIXError(.ENOSYS) }
+        guard let symbol = unsafe dlsym(nil, "prctl") else { throw Errno.noFunction }
         let control = unsafe unsafeBitCast(symbol, to: Control.self)
         try check(control(setChildSubreaper, 1, 0, 0, 0) == 0 ? 0 : errno)
     }
@@ -56,6 +57,6 @@ enum ChildProcesses {
 
     /// Throws unless the error number is 0.
     static func check(_ error: Int32) throws {
-        guard error == 0 else { throw POSIXError(POSIXErrorCode(rawValue: error) ?? .EINVAL) }
+        guard error == 0 else { throw Errno(rawValue: error) }
     }
 }

@@ -1,4 +1,4 @@
-import Foundation
+import Glibc
 import TenonCore
 
 /// One end of the socket between `tenon lock` and its guard. No call blocks.

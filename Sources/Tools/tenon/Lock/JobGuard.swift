@@ -1,5 +1,6 @@
 import ArgumentParser
-import Foundation
+import Dispatch
+import Glibc
 import TenonCore
 import TenonLocalCluster
 import TenonTerminal
@@ -52,7 +53,7 @@ struct JobGuard {
             try ChildProcesses.adoptOrphans()
             if advance() == .running { watch(try ChildProcesses.spawn(program[0], program)) }
         } catch {
-            Console.error("cannot start \(program[0]): \(error.localizedDescription)")
+            Console.error("cannot start \(program[0]): \(error)")
         }
         if deadlines.hasExpired { link.send(.lockLost) }
         return code ?? Exit.notApplied.rawValue

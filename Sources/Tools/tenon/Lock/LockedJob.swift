@@ -1,5 +1,6 @@
 import ArgumentParser
-import Foundation
+import Dispatch
+import Glibc
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -42,7 +43,7 @@ struct LockedJob: Sendable {
         defer { forwarder.cancel() }
         let code = await withTaskCancellationHandler {
             await withCheckedContinuation { done in
-                Thread.detachNewThread {
+                DispatchQueue(label: "tenon.lock").async {
                     done.resume(returning: awaitEnd(of: child, sparing: strangers))
                 }
             }

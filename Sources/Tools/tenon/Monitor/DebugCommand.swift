@@ -19,6 +19,7 @@ struct DebugCommand: AsyncParsableCommand {
 extension DebugCommand {
     struct Bundle: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "bundle",
             abstract: "Pack status, metrics, events and logs of all nodes into a tar file.",
             discussion: """
                 The file contains no keys, values or secrets. It does contain the names of nodes, \

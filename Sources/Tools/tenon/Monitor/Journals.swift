@@ -10,7 +10,7 @@ import TenonWire
 struct JournalOptions: ParsableArguments {
     @OptionGroup var connection: ConnectionOptions
     @Option(help: "The number of lines, counted from the newest.") var last = 50
-    @Flag(help: "Print JSON, one object in each line.") var json = false
+    @OptionGroup var output: Output
 
     func validate() throws {
         try require(last > 0, "--last must be at least 1.")
@@ -39,6 +39,7 @@ struct JournalOptions: ParsableArguments {
 /// `tenon events`: notices, commands and changes of the mode.
 struct Events: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "events",
         abstract: "List the last events of all nodes.",
         discussion: "Each node remembers 1,024 events since its start.",
         example: "tenon events --problems --last 20")
@@ -58,7 +59,8 @@ struct Events: AsyncParsableCommand {
                 let more = event.repeats > 0 ? " (and \(event.repeats) similar events)" : ""
                 let line =
                     "\(event.time.text)  \(node)  \(event.notice.level)  \(event.notice.text)"
-                print(options.json ? event.json(on: node).text : TerminalText.field(line + more))
+                options.output.show(
+                    json: event.json(on: node), text: TerminalText.field(line + more))
             }
         }
     }
@@ -67,6 +69,7 @@ struct Events: AsyncParsableCommand {
 /// `tenon slow`: the requests that took longer than `tenon serve --slow`.
 struct Slow: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "slow",
         abstract: "List the last slow operations of all nodes, with the time of each phase.",
         discussion: """
             All times are in milliseconds. The column `key` is a salted digest: equal keys have \
@@ -87,15 +90,14 @@ struct Slow: AsyncParsableCommand {
             let operations = try await options.newest(of: client, by: \SlowOperation.time) {
                 node throws(TenonError) in try await client.slowOperations(of: node.id)
             }
-            guard !options.json else {
-                for (node, operation) in operations { print(operation.json(on: node).text) }
-                return
+            for (node, operation) in operations {
+                options.output.show(json: operation.json(on: node), text: nil)
             }
-            guard !operations.isEmpty else { return print("no operation was slow") }
             let header =
                 ["time", "node", "op", "keyspace", "tablet", "key", "total"]
                 + SlowOperation.Phases.all.map(\.name) + ["result"]
-            print(TextTable(header: header, rows: operations.map(Slow.row)).description)
+            let table = TextTable(header: header, rows: operations.map(Slow.row))
+            options.output.say(operations.isEmpty ? "no operation was slow" : table.description)
         }
     }
 

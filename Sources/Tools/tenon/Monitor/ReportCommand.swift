@@ -23,12 +23,14 @@ struct ReportCommand: AsyncParsableCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Option(help: ArgumentHelp("Write NAME.html and NAME.json.", valueName: "name.html"))
-    var output: String?
-    @Flag(help: "Print JSON.") var json = false
+    @Option(
+        name: .customLong("output"),
+        help: ArgumentHelp("Write NAME.html and NAME.json.", valueName: "name.html"))
+    var file: String?
+    @OptionGroup var output: Output
 
     func validate() throws {
-        guard let output, !output.hasSuffix(".html"), !output.hasSuffix(".json") else { return }
+        guard let file, !file.hasSuffix(".html"), !file.hasSuffix(".json") else { return }
         throw ValidationError("--output must end in .html or .json. The command writes both files.")
     }
 
@@ -41,8 +43,8 @@ struct ReportCommand: AsyncParsableCommand {
             }
             Console.progressEnded()
             let report = StateReport(evidence)
-            print(json ? report.json.text : report.text)
-            guard let base = output?.dropLast(".html".count) else { return }
+            output.show(json: report.json, text: report.text)
+            guard let base = file?.dropLast(".html".count) else { return }
             try await reportingClusterErrors {
                 try LocalFile.write(report.html, to: "\(base).html")
                 try LocalFile.write(report.json.text + "\n", to: "\(base).json")

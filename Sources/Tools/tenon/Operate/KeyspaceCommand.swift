@@ -31,6 +31,7 @@ struct KeyspaceCommand: AsyncParsableCommand {
 extension KeyspaceCommand {
     struct Create: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "create",
             abstract: "Create an empty keyspace.",
             discussion: """
                 If the nodes cannot keep the policy, the command fails and names a loss that no \
@@ -69,6 +70,7 @@ extension KeyspaceCommand {
 
     struct Alter: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "alter",
             abstract: "Change the policy or the quota of a keyspace.",
             discussion: """
                 Settings without an option stay as they are. --home and --then replace all \
@@ -143,27 +145,27 @@ extension KeyspaceCommand {
 
     struct List: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "Show the keyspaces.", example: "tenon keyspace list --json")
 
         @OptionGroup var connection: ConnectionOptions
-        @Flag(help: "Print JSON.")
-        var json = false
+        @OptionGroup var output: Output
 
         func run(with client: TenonClient) async throws {
             let directory = try await client.describe()
             let keyspaces = directory.keyspaces.filter { !$0.id.isSystem }
-            keyspaces.map { KeyspaceRow($0, in: directory) }.show(asJSON: json)
+            try output.show(keyspaces.map { KeyspaceRow($0, in: directory) })
         }
     }
 
     struct Describe: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "describe",
             abstract: "Show a keyspace, its policy and its tablets.",
             example: "tenon keyspace describe default")
 
         @OptionGroup var connection: ConnectionOptions
-        @Flag(help: "Print JSON.")
-        var json = false
+        @OptionGroup var output: Output
         @Argument(help: "The name of the keyspace.")
         var name: String
 
@@ -173,23 +175,21 @@ extension KeyspaceCommand {
             let tablets = directory.tablets.filter { $0.keyspace == keyspace.id }
                 .map { TabletRow($0, in: directory) }
             let row = KeyspaceRow(keyspace, in: directory)
-            if json {
-                print(row.json(with: tablets).text)
-            } else {
-                print(
-                    "\(keyspace.name): \(keyspace.replicas) replicas, retention "
-                        + "\(row.retention), split above \(row.splitAbove), \(row.state)\n"
-                        + keyspace.policyText)
-                print("split by load: \(keyspace.allowsLoadSplits ? "on" : "off")")
-                print("quota: \(keyspace.quota.text)")
-                if let line = directory.safeguards[keyspace.id].text { print(line) }
-                print(tablets.table)
-            }
+            try output.show(
+                row.fields.adding(["tablets": tablets]),
+                text: "\(keyspace.name): \(keyspace.replicas) replicas, retention "
+                    + "\(row.retention), split above \(row.splitAbove), \(row.state)")
+            output.say(keyspace.policyText)
+            output.say("split by load: \(keyspace.allowsLoadSplits ? "on" : "off")")
+            output.say("quota: \(keyspace.quota.text)")
+            output.say(directory.safeguards[keyspace.id].text)
+            output.say(tablets.table.description)
         }
     }
 
     struct Drop: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "drop",
             abstract: "Delete a keyspace and all its data.",
             example: "tenon keyspace drop accounts --yes")
 
@@ -250,7 +250,7 @@ extension KeyspaceCommand {
 }
 
 /// A keyspace as a row of the list.
-private struct KeyspaceRow: ListRow {
+private struct KeyspaceRow: ListRow, EncodableAsFields {
     static let header = ["keyspace", "survives", "replicas", "retention", "tablets", "state"]
 
     let keyspace: Directory.Keyspace
@@ -276,28 +276,15 @@ private struct KeyspaceRow: ListRow {
         ]
     }
 
-    var json: JSON {
-        .object(
-            [
-                .init("id", .integer(keyspace.id.rawValue)), .init("name", .string(keyspace.name)),
-                .init("replicas", .integer(keyspace.replicas)),
-                .init(
-                    "retentionMs",
-                    keyspace.retention == .zero
-                        ? .null : .integer(keyspace.retention.wholeMilliseconds)),
-                .init("splitAboveBytes", .integer(keyspace.splitAboveBytes)),
-                .init("splitByLoad", .bool(keyspace.allowsLoadSplits)),
-                .init("quota", keyspace.quota.json),
-            ] + keyspace.policyJSON + [
-                .init("state", .string(state)), .init("tablets", .integer(tablets)),
-            ])
+    var fields: JSONFields {
+        keyspace.policyFields.adding([
+            "id": keyspace.id.rawValue, "name": keyspace.name, "replicas": keyspace.replicas,
+            "retentionMs": keyspace.retention == .zero ? nil : keyspace.retention.wholeMilliseconds,
+            "splitAboveBytes": keyspace.splitAboveBytes, "splitByLoad": keyspace.allowsLoadSplits,
+            "quota": keyspace.quota.json, "state": state, "tablets": tablets,
+        ])
     }
 
-    func json(with rows: [TabletRow]) -> JSON {
-        guard case .object(let members) = json else { return json }
-        let others = members.filter { $0.name != "tablets" }
-        return .object(others + [JSON.Member("tablets", .array(rows.map(\.json)))])
-    }
 }
 
 extension Directory {

@@ -9,6 +9,7 @@ extension KeyspaceCommand {
     /// `tenon keyspace compact`: lets all replicas remove their garbage, and waits for them.
     struct Compact: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "compact",
             abstract: "Remove the deleted, expired and overwritten data of a keyspace now.",
             discussion: """
                 Nodes remove most garbage by themselves. This command reads all tables of the \
@@ -29,16 +30,14 @@ extension KeyspaceCommand {
         @OptionGroup var connection: ConnectionOptions
         @Option(help: .time("How long to wait for the end (default: 1h)."))
         var wait: TimeOption?
-        @Flag(help: "Print JSON.")
-        var json = false
+        @OptionGroup var output: Output
         @Argument(help: "The name of the keyspace.")
         var name: String
 
         func run(with client: TenonClient) async throws {
             let directory = try await client.describe()
-            try directory.requireLogic(.aging, or: "cannot compact")
             let result = try await compact(directory.requireKeyspace(named: name), client)
-            print(json ? result.json.text : result.text)
+            try output.show(result, text: result.text)
             if !result.isOver {
                 Console.error("the wait is over, with \(result.progress). The nodes continue.")
             }

@@ -27,21 +27,22 @@ struct NodeCommand: AsyncParsableCommand {
 extension NodeCommand {
     struct List: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "Show each node with its replicas and the tablets that it leads.",
             example: "tenon node list --json")
 
         @OptionGroup var connection: ConnectionOptions
-        @Flag(help: "Print JSON.")
-        var json = false
+        @OptionGroup var output: Output
 
         func run(with client: TenonClient) async throws {
             let directory = try await client.describeWithLeaders()
-            directory.nodes.map { NodeRow($0, in: directory) }.show(asJSON: json)
+            try output.show(directory.nodes.map { NodeRow($0, in: directory) })
         }
     }
 
     struct Drain: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "drain",
             abstract: "Move leadership off a node, for example before maintenance.",
             discussion: """
                 The command returns when the node leads no tablet, and may stop. It waits while a \
@@ -86,6 +87,7 @@ extension NodeCommand {
 
     struct Undrain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "undrain",
             abstract: "Let a drained node lead again, or stop an unfinished removal.",
             example: "tenon node undrain n2")
 
@@ -101,6 +103,7 @@ extension NodeCommand {
 
     struct Wait: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "wait",
             abstract: "Wait until a node is ready, for example after its restart.",
             discussion: """
                 A ready node reaches a majority, and has every replica that is assigned to it. \
@@ -112,14 +115,8 @@ extension NodeCommand {
         @OptionGroup var connection: ConnectionOptions
         @Option(help: .time("How long to wait (default: 10m)."))
         var wait: TimeOption?
-        /// Released programs declare this flag, and refuse it too.
-        @Flag(help: .hidden) var noWait = false
         @Argument(help: "The node's name.")
         var node: String
-
-        func validate() throws {
-            try require(!noWait, "For a single look, give --wait 1s.")
-        }
 
         func run(with client: TenonClient) async throws {
             var (check, wait) = (CatchUpCheck(), WaitOptions.short)
@@ -140,6 +137,7 @@ extension NodeCommand {
 
     struct Remove: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "remove",
             abstract:
                 "Move a node's replicas to other nodes, then remove the node from the cluster.",
             discussion: """
@@ -163,6 +161,7 @@ extension NodeCommand {
 
     struct Replace: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "replace",
             abstract: "Move a node's replicas to another node, then remove the first node.",
             discussion: """
                 Start the new node first: tenon serve --join-token FILE
@@ -213,7 +212,7 @@ extension NodeCommand {
 }
 
 /// A node as a row of the list.
-private struct NodeRow: ListRow {
+private struct NodeRow: ListRow, EncodableAsFields {
     static let header = ["id", "node", "address", "locality", "state", "replicas", "leads"]
 
     let node: Directory.Node
@@ -235,14 +234,11 @@ private struct NodeRow: ListRow {
         ]
     }
 
-    var json: JSON {
+    var fields: JSONFields {
         [
-            "id": .integer(node.id.rawValue), "name": .string(node.name),
-            "address": .string(node.address), "addresses": .array(node.addresses.map(JSON.string)),
-            "locality": .string(node.locality),
-            "state": .string(node.state.name), "witness": .bool(node.isWitness),
-            "replicas": .integer(replicas),
-            "leads": .integer(leads),
+            "id": node.id.rawValue, "name": node.name, "address": node.address,
+            "addresses": node.addresses, "locality": node.locality, "state": node.state.name,
+            "witness": node.isWitness, "replicas": replicas, "leads": leads,
         ]
     }
 }

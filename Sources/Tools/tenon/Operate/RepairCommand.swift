@@ -25,8 +25,7 @@ struct RepairCommand: AsyncParsableCommand {
     /// The options and the work that all subcommands share.
     struct Options: ParsableArguments {
         @OptionGroup var connection: ConnectionOptions
-        @Flag(help: "Print JSON.")
-        var json = false
+        @OptionGroup var output: Output
 
         /// Sends the order for the present settings, if any, and prints the state afterwards.
         func run(_ makeOrder: ((RepairRecord) -> RepairOrder)?) async throws {
@@ -47,7 +46,7 @@ struct RepairCommand: AsyncParsableCommand {
                 }
                 let report = RepairReport(directory)
                 let lines = [report.settings] + (order == nil ? report.progress : [])
-                print(json ? report.json.text : lines.joined(separator: "\n"))
+                output.show(json: report.json, text: lines.joined(separator: "\n"))
             }
         }
     }
@@ -64,6 +63,7 @@ struct RepairCommand: AsyncParsableCommand {
 
     struct On: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "on",
             abstract: "Turn repair on, and set its delay.",
             example: "tenon repair on --after 15m")
 
@@ -89,6 +89,7 @@ struct RepairCommand: AsyncParsableCommand {
 
     struct Off: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "off",
             abstract: "Begin no repair until `tenon repair on`.",
             example: "tenon repair off")
 
@@ -99,6 +100,7 @@ struct RepairCommand: AsyncParsableCommand {
 
     struct Pause: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "pause",
             abstract: "Announce maintenance: begin no repair for some time.",
             discussion: "Running copies continue. Restarts in this time do not count as crashes.",
             example: "tenon repair pause --for 4h")
@@ -116,6 +118,7 @@ struct RepairCommand: AsyncParsableCommand {
 
     struct Resume: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "resume",
             abstract: "End a pause early.", example: "tenon repair resume")
 
         @OptionGroup var options: Options

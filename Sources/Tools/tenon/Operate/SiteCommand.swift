@@ -20,6 +20,7 @@ struct SiteCommand: AsyncParsableCommand {
 
     struct Drain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "drain",
             abstract: "Move leadership off a site, and with --voters also the majorities.",
             discussion: """
                 The exit code is 1 if the site still leads a tablet. With --voters, it is 1 if a \
@@ -38,6 +39,7 @@ struct SiteCommand: AsyncParsableCommand {
 
     struct Undrain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "undrain",
             abstract: "Let a drained site serve again, or stop its unfinished removal.",
             discussion: """
                 The command returns when the site's nodes answer, and the voters and leaders are \
@@ -52,6 +54,7 @@ struct SiteCommand: AsyncParsableCommand {
 
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "remove",
             abstract: "Move a site's replicas to other nodes, then remove its nodes.",
             discussion: """
                 The site may run, or be lost for good. If the other nodes cannot keep the copies \
@@ -72,8 +75,7 @@ struct SiteOptions: ParsableArguments {
     @OptionGroup var wait: WaitOptions
     @Flag(help: "Print the effect, and change nothing.")
     var dryRun = false
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
     @Argument(help: "A city, a datacenter such as shanghai/sh1, or a host such as h7.")
     var place: String
 
@@ -82,7 +84,7 @@ struct SiteOptions: ParsableArguments {
         let order = SiteOrder(action, place)
         try await connection.withClient { client in
             var report = try await rehearse(order, force: force, client)
-            if !json { print(report.planText) }
+            output.say(report.planText)
             guard !dryRun else { return try finish(report, with: "nothing has changed") }
             let version = try await client.commit(.site(order), force: force)
             do {
@@ -98,7 +100,7 @@ struct SiteOptions: ParsableArguments {
                     return report.pending
                 }
             } catch {
-                if json { print(report.json(isDryRun: false).text) }
+                try output.show(report.fields(isDryRun: false), text: nil)
                 throw error
             }
             try finish(report, with: wait.noWait ? "repeat the command to wait" : report.effectText)
@@ -126,7 +128,7 @@ struct SiteOptions: ParsableArguments {
     private func finish(_ report: SiteReport, with success: String) throws {
         let isReady = report.obstacles.isEmpty
         let lines = report.findingLines + (isReady || dryRun ? [success] : [])
-        print(json ? report.json(isDryRun: dryRun).text : lines.joined(separator: "\n"))
+        try output.show(report.fields(isDryRun: dryRun), text: lines.joined(separator: "\n"))
         guard isReady else { throw Exit.negative }
     }
 }

@@ -36,14 +36,14 @@ extension TabletCommand {
 
     struct List: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "Show each tablet with its keys, replicas, leader and load.",
             example: "tenon tablet list --keyspace accounts --json")
 
         @OptionGroup var connection: ConnectionOptions
         @Option(help: "Show only the tablets of this keyspace.")
         var keyspace: String?
-        @Flag(help: "Print JSON.")
-        var json = false
+        @OptionGroup var output: Output
 
         func run(with client: TenonClient) async throws {
             let described = try await client.describe()
@@ -54,16 +54,16 @@ extension TabletCommand {
                 replicas.map { ($0.tablet, UInt64($0.requestsPerSecond)) }, uniquingKeysWith: +)
             let rows = directory.tablets.map { TabletRow($0, in: directory) }
                 .filter { keyspace == nil || $0.keyspace == keyspace }
-            if json {
-                return print(JSON.array(rows.map { $0.json(rate: rates[$0.tablet.id]) }).text)
-            }
             let cells = rows.map { $0.cells + [rates[$0.tablet.id].map { "\($0)" } ?? "-"] }
-            print(TextTable(header: TabletRow.header + ["requests/s"], rows: cells))
+            try output.show(
+                rows.map { $0.fields.adding(["requestsPerSecond": rates[$0.tablet.id]]) },
+                text: TextTable(header: TabletRow.header + ["requests/s"], rows: cells).description)
         }
     }
 
     struct Move: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "move",
             abstract: "Move a tablet's replica from one node to another.",
             discussion: """
                 The old replica leaves only after the new one has all data. The command returns \
@@ -119,6 +119,7 @@ extension TabletCommand {
 
     struct Transfer: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "transfer",
             abstract: "Transfer the leadership of a tablet to another of its nodes.",
             example: "tenon tablet transfer 2 --to n3")
 
@@ -165,7 +166,7 @@ extension TabletCommand {
 }
 
 /// A tablet as a row of a list.
-struct TabletRow: ListRow {
+struct TabletRow: ListRow, EncodableAsFields {
     let tablet: TabletDescriptor
     let keyspace: String
     private let directory: Directory
@@ -215,26 +216,15 @@ struct TabletRow: ListRow {
         ]
     }
 
-    var json: JSON { .object(members) }
-
-    /// Returns the row with its requests per second, which are nil if no replica has answered.
-    func json(rate: UInt64?) -> JSON {
-        .object(members + [.init("requestsPerSecond", rate.map { .integer($0) } ?? .null)])
-    }
-
-    private var members: [JSON.Member] {
-        let end = tablet.upper.map { JSON.Member("to", bytes: $0) }
-        return [
-            .init("id", .integer(tablet.id.rawValue)), .init("keyspace", .string(keyspace)),
-            .init("from", bytes: tablet.lower), end ?? .init("to", .null),
-            .init("generation", .integer(tablet.generation.rawValue)),
-            .init("configuration", .integer(tablet.configuration.rawValue)),
-            .init("voters", .array(names(of: tablet.voters).map { .string($0) })),
-            .init("learners", .array(names(of: tablet.learners).map { .string($0) })),
-            .init(
-                "leader",
-                tablet.leader == NodeID(0) ? .null : .string(name(of: tablet.leader))),
-            .init("state", .string(state)),
-        ]
+    var fields: JSONFields {
+        let start = JSONFields(.init("from", bytes: tablet.lower))
+        let end = tablet.upper.map { JSONFields(.init("to", bytes: $0)) } ?? ["to": nil]
+        return start.adding(end).adding([
+            "id": tablet.id.rawValue, "keyspace": keyspace,
+            "generation": tablet.generation.rawValue,
+            "configuration": tablet.configuration.rawValue, "voters": names(of: tablet.voters),
+            "learners": names(of: tablet.learners), "state": state,
+            "leader": tablet.leader == NodeID(0) ? nil : name(of: tablet.leader),
+        ])
     }
 }

@@ -8,6 +8,7 @@ import TenonWire
 extension TabletCommand {
     struct Merge: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "merge",
             abstract: "Merge a small tablet into the tablet before it.",
             discussion: """
                 Name the tablet by its number, or by its keyspace and its first key. The tablet \
@@ -15,7 +16,7 @@ extension TabletCommand {
                 serves, and its requests wait only for the last step.
 
                 Tablets from splits by size or by load merge by themselves. Use this command for \
-                all other borders.
+                all other borders. It prints the tablet that has the keys now.
 
                 EXAMPLES
                   tenon tablet merge accounts --at m
@@ -27,8 +28,7 @@ extension TabletCommand {
         @OptionGroup var wait: WaitOptions
         @Option(help: ArgumentHelp("With a keyspace: the border to remove.", valueName: "key"))
         var at: String?
-        @Flag(help: "Print the tablet that has the keys now as JSON.")
-        var json = false
+        @OptionGroup var output: Output
         @Argument(help: "The number of a tablet, or the name of a keyspace.")
         var tablet: String
 
@@ -50,11 +50,11 @@ extension TabletCommand {
                     guard directory.tablets.contains(where: { $0.id == id }) else { return nil }
                     return try await Merge.repeatOrder(for: id, client)
                 }
-                guard !wait.noWait || json else { return }
+                guard !wait.noWait || output.isJSON else { return }
                 let directory = if let merged { merged } else { try await client.describe() }
                 let holder = directory.tablet(of: source.keyspace, holding: source.lower)
                 let rows = holder.map { [TabletRow($0, in: directory)] } ?? []
-                rows.show(asJSON: json)
+                try output.show(rows)
             }
         }
 

@@ -8,11 +8,12 @@ import TenonWire
 extension TabletCommand {
     struct Split: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "split",
             abstract: "Split a tablet at a key.",
             discussion: """
                 Name the tablet by its number, or by its keyspace: then the tablet that contains \
                 the key is split. The split copies no data, and both tablets keep serving. The \
-                command returns when the new tablet has a leader.
+                command prints both tablets when the new tablet has a leader.
 
                 EXAMPLES
                   tenon tablet split accounts --at m
@@ -24,8 +25,7 @@ extension TabletCommand {
         @OptionGroup var wait: WaitOptions
         @Option(help: ArgumentHelp("The first key of the new tablet.", valueName: "key"))
         var at: String
-        @Flag(help: "Print both tablets as JSON.")
-        var json = false
+        @OptionGroup var output: Output
         @Argument(help: "The number of a tablet, or the name of a keyspace.")
         var tablet: String
 
@@ -43,9 +43,9 @@ extension TabletCommand {
                     return newTablet.leader == NodeID(0)
                         ? "waiting for a leader of tablet \(newTablet.id)" : nil
                 }
-                guard !wait.noWait || json else { return }
+                guard !wait.noWait || output.isJSON else { return }
                 let directory = if let split { split } else { try await client.describe() }
-                show(directory, id, key, before)
+                try show(directory, id, key, before)
             }
         }
 
@@ -109,11 +109,11 @@ extension TabletCommand {
 
         private func show(
             _ directory: Directory, _ id: TabletID, _ key: Bytes, _ before: Directory
-        ) {
+        ) throws {
             let newTablet = Split.newTablet(at: key, of: id, in: directory, before)
             let rows = directory.tablets.filter { $0.id == id || $0.id == newTablet?.id }
                 .map { TabletRow($0, in: directory) }
-            rows.show(asJSON: json)
+            try output.show(rows)
         }
     }
 }

@@ -24,21 +24,19 @@ struct UpgradeCommand: AsyncParsableCommand {
 
     struct Check: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "check",
             abstract: "Check that a node may be restarted, and print the order of the nodes.",
             discussion: "The exit code is 1 if a node is down, not ready or damaged.",
             example: "tenon upgrade check")
 
         @OptionGroup var connection: ConnectionOptions
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         func run(with client: TenonClient) async throws {
             let state = try await UpgradeState(of: client)
-            if json {
-                print(state.json.text)
-            } else if state.problems.isEmpty {
-                print("all nodes are ready; \(state.backupText)")
-                print("order: " + state.members.map(\.node.name).joined(separator: " "))
-            }
+            let order = state.members.map(\.node.name).joined(separator: " ")
+            let text = "all nodes are ready; \(state.backupText)\norder: \(order)"
+            try output.show(state, text: state.problems.isEmpty ? text : nil)
             guard !state.problems.isEmpty else { return }
             for problem in state.problems { Console.error(problem) }
             Console.note("restart no node now: see `tenon status`")
@@ -48,20 +46,22 @@ struct UpgradeCommand: AsyncParsableCommand {
 
     struct Status: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "status",
             abstract: "Show the release and the cluster version of each node.",
             example: "tenon upgrade status --json")
 
         @OptionGroup var connection: ConnectionOptions
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         func run(with client: TenonClient) async throws {
             let state = try await UpgradeState(of: client)
-            print(json ? state.json.text : "\(state.table)\n\n\(state.summary)")
+            try output.show(state, text: "\(state.table)\n\n\(state.summary)")
         }
     }
 
     struct Finish: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "finish",
             abstract: "Raise the cluster version. Afterwards, the old program no longer starts.",
             discussion: """
                 Every member must answer, and must run the new program. New features work only \
@@ -91,7 +91,7 @@ struct UpgradeCommand: AsyncParsableCommand {
             }
         }
 
-        private func awaitInForce(_ version: LogicVersion, _ client: TenonClient) async throws {
+        private func awaitInForce(_ version: ClusterVersion, _ client: TenonClient) async throws {
             try await wait.wait(
                 "the upgrade is not finished", success: "logic version \(version) is in force",
                 client
@@ -100,14 +100,5 @@ struct UpgradeCommand: AsyncParsableCommand {
                     ? nil : "members still have to save the version: see `tenon upgrade status`"
             }
         }
-    }
-}
-
-extension Directory {
-    /// Throws unless `version` is in force. `lack` completes the sentence "the cluster … yet".
-    func requireLogic(_ version: LogicVersion, or lack: String) throws(InputError) {
-        guard logic.inForce < version else { return }
-        throw InputError(
-            "the cluster \(lack) yet: upgrade all nodes, and run `tenon upgrade finish`")
     }
 }

@@ -102,7 +102,7 @@ extension TenonClient {
     /// - Parameter force: whether the order may lower what a keyspace survives (Rule R6).
     func commit(_ order: DirectoryOrder, force: Bool = false) async throws(TenonError) -> Timestamp
     {
-        let version = try await direct(force ? describeAtLeader().forcing(order) : order)
+        let version = try await direct(force ? .forced(order) : order)
         return version == .zero ? try await describeAtLeader().version : version
     }
 }

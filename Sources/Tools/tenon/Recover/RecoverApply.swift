@@ -1,4 +1,5 @@
 import ArgumentParser
+import TenonFolders
 import TenonLocalCluster
 import TenonNode
 import TenonRecovery
@@ -34,8 +35,7 @@ struct RecoverApply: AsyncParsableCommand {
     @Option(help: .dir("The node's certificates, to check approvals (default: certs in --data)."))
     var nodeCerts: String?
 
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
 
     func validate() throws {
         try require(!data.isEmpty, "Name the data folder with --data DIR.")
@@ -50,16 +50,16 @@ struct RecoverApply: AsyncParsableCommand {
                 plan, on: data.map { ($0, nodeCerts ?? $0 + "/certs") },
                 masterKey: master.provider())
             guard !consent.dryRun else { return try rehearse(plan) }
-            var lines: [JSON] = []
+            var outcomes: [JSONFields] = []
             var hasBegun = false
             for folder in data {
                 let folder = LocalFile.absolute(folder)
                 let outcome = try apply(plan, to: folder, hasBegun: hasBegun)
                 if outcome != .alreadyApplied { hasBegun = true }
-                lines.append(outcome.json(folder))
-                if !json { print("\(Console.field(folder)): \(outcome.text)") }
+                outcomes.append(outcome.fields.adding(["folder": folder]))
+                output.say("\(Console.field(folder)): \(outcome.text)")
             }
-            if json { print(JSON.array(lines).text) }
+            try output.show(outcomes, text: nil)
         }
     }
 
@@ -69,7 +69,8 @@ struct RecoverApply: AsyncParsableCommand {
                 plan, in: LocalFile.absolute(folder), fileSystem: PosixFileSystem(),
                 masterKey: master.provider())
         }
-        print(json ? plan.json.text : plan.text + "\n\nthis was a dry run: nothing was changed")
+        output.show(
+            json: plan.json, text: plan.text + "\n\nthis was a dry run: nothing was changed")
     }
 
     /// Applies the plan to a folder.
@@ -130,11 +131,10 @@ extension FolderRecovery.Outcome {
         }
     }
 
-    func json(_ folder: String) -> JSON {
+    var fields: JSONFields {
         switch self {
-        case .applied(let tablets):
-            ["folder": .string(folder), "outcome": "applied", "tablets": .integer(tablets)]
-        case .alreadyApplied: ["folder": .string(folder), "outcome": "alreadyApplied"]
+        case .applied(let tablets): ["outcome": "applied", "tablets": tablets]
+        case .alreadyApplied: ["outcome": "alreadyApplied"]
         }
     }
 }

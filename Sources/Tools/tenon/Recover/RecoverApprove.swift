@@ -1,8 +1,10 @@
 import ArgumentParser
 import TenonAudit
+import TenonFolders
 import TenonKeys
 import TenonNode
 import TenonRecovery
+import TenonRequestGate
 import TenonSecurity
 import TenonServer
 import TenonTerminal

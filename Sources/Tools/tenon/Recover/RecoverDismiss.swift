@@ -1,5 +1,6 @@
 import ArgumentParser
 import TenonCore
+import TenonDataDirectory
 import TenonLocalCluster
 import TenonNode
 import TenonServer
@@ -70,7 +71,7 @@ struct RecoverDismiss: AsyncParsableCommand {
                     + "an old data directory with --confirm '\(FolderStanding.statement)'")
         }
         let folder = LocalFile.absolute(data)
-        let epoch = try NodeFolder.dismissFence(
+        let epoch = try DataDirectory.dismissFence(
             in: folder, fileSystem: PosixFileSystem(), masterKey: master.provider())
         guard let epoch else {
             throw Exit.negative.reporting("\(folder): the node has met no higher epoch")

@@ -1,7 +1,7 @@
 import ArgumentParser
 import TenonCore
+import TenonFolders
 import TenonLocalCluster
-import TenonNode
 import TenonRecovery
 import TenonServer
 import TenonTerminal
@@ -29,8 +29,7 @@ struct RecoverInspect: AsyncParsableCommand {
     @Option(help: "Write the reports to this file, for `tenon recover plan`.")
     var out: String?
 
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
 
     func validate() throws {
         try require(!data.isEmpty, "Name the data folder with --data DIR.")
@@ -46,7 +45,7 @@ struct RecoverInspect: AsyncParsableCommand {
                         masterKey: master.provider()))
             }
             if let out { try RecoveryFile.write(reports, to: out) }
-            print(json ? RecoveryFile.json(of: reports).text : reports.text)
+            output.show(json: RecoveryFile.json(of: reports), text: reports.text)
         }
     }
 }

@@ -1,7 +1,6 @@
 import ArgumentParser
 import TenonFolders
 import TenonLocalCluster
-import TenonNode
 import TenonRecovery
 import TenonTerminal
 import TenonText
@@ -27,8 +26,7 @@ struct RecoverLocal: AsyncParsableCommand {
     @Option(help: "The confirmation that the plan asks for.")
     var confirm: String?
 
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
 
     func run() async throws {
         try await reportingRecoveryErrors {
@@ -37,11 +35,9 @@ struct RecoverLocal: AsyncParsableCommand {
                 return try await show(cluster)
             }
             let (recovered, plan) = try await recover(cluster, confirm)
-            print(json ? plan.json.text : plan.text)
-            if !json {
-                let names = recovered.nodeNames.joined(separator: ", ")
-                print("\nrecovered. Running nodes: \(names). Add nodes with `tenon cluster add`.")
-            }
+            output.show(json: plan.json, text: plan.text)
+            let names = recovered.nodeNames.joined(separator: ", ")
+            output.say("\nrecovered. Running nodes: \(names). Add nodes with `tenon cluster add`.")
         }
     }
 
@@ -52,10 +48,11 @@ struct RecoverLocal: AsyncParsableCommand {
         let keyspaces = KeyspaceNames(reports)
         let torn = plan.tornKeyspaces(keyspaces)
         let isAccepted = loss.acceptedKeyspaces.isSuperset(of: torn)
-        print(json ? (isAccepted ? plan.json : plan.jsonWithoutRecord).text : plan.text(keyspaces))
+        output.show(
+            json: isAccepted ? plan.json : plan.jsonWithoutRecord, text: plan.text(keyspaces))
         if consent.dryRun { try requireConsent(to: plan, reports, in: cluster) }
         let option = isAccepted ? "" : "--accept-torn \(torn.joined(separator: ",")) "
-        if !json { print("\nTo apply the plan, add: \(option)--confirm '\(plan.confirmation)'") }
+        output.say("\nTo apply the plan, add: \(option)--confirm '\(plan.confirmation)'")
     }
 
     /// Recovers the cluster if `confirm` is the confirmation of the plan.

@@ -1,4 +1,5 @@
 import ArgumentParser
+import TenonFolders
 import TenonNode
 import TenonRecovery
 import TenonTerminal
@@ -25,30 +26,27 @@ struct RecoverPlan: AsyncParsableCommand {
     @Option(help: "Write the plan to this file.")
     var out: String?
 
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
 
     func run() async throws {
         try await reportingRecoveryErrors {
             let reports = try reports.flatMap(RecoveryFile.reports)
             let plan = try await loss.plan(reports)
             let keyspaces = KeyspaceNames(reports)
-            let shown = json ? plan.json.text : plan.text(keyspaces)
             do {
                 try plan.requireWholeTransactions(keyspaces, accepting: loss.acceptedKeyspaces)
             } catch {
-                print(json ? plan.jsonWithoutRecord.text : shown)
+                output.show(json: plan.jsonWithoutRecord, text: plan.text(keyspaces))
                 throw error
             }
             if let out { try RecoveryFile.write(plan, to: out) }
-            print(shown)
-            if !json {
-                print(
-                    "",
-                    "To apply the plan, run this command on every survivor while its node is stopped:",
-                    "  tenon recover apply \(Console.field(out ?? "PLAN")) --data DIR "
-                        + "--confirm '\(plan.confirmation)'", separator: "\n")
-            }
+            output.show(json: plan.json, text: plan.text(keyspaces))
+            output.say(
+                "\nTo apply the plan, run this command on every survivor while its node is stopped:"
+            )
+            output.say(
+                "  tenon recover apply \(Console.field(out ?? "PLAN")) --data DIR "
+                    + "--confirm '\(plan.confirmation)'")
         }
     }
 }

@@ -9,6 +9,7 @@ extension TabletCommand {
     /// `tenon tablet abandon`: makes the keys of a lost tablet usable again.
     struct Abandon: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "abandon",
             abstract: "Replace a tablet of which `tenon recover` has found no copy.",
             discussion: """
                 The keys get an empty tablet. If the recovery has continued the tablet below from a \
@@ -25,7 +26,7 @@ extension TabletCommand {
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
         @Flag(help: "Confirm that the data of the tablet is given up.") var yes = false
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
         @Argument(help: "The number of the tablet.") var tablet: UInt64
 
         func validate() throws {
@@ -34,22 +35,21 @@ extension TabletCommand {
 
         func run() async throws {
             let id = TabletID(tablet)
-            let result: JSON = ["abandoned": .integer(tablet)]
             try await connection.withClient { client in
                 let before = try await client.describeAtLeader()
                 guard let old = before.tablets.first(where: { $0.id == id })
                 else { throw InputError("there is no tablet \(id): see `tenon tablet list`") }
                 let version = try await client.commit(.abandonTablet(id))
-                try await wait.wait(
-                    "tablet \(id) is not replaced",
-                    success: json ? result.text : "tablet \(id) is replaced", client,
-                    after: version
+                let replaced = try await wait.wait(
+                    "tablet \(id) is not replaced", client, after: version
                 ) { directory in
                     let isReplaced = directory.tablets.contains {
                         $0.id != id && $0.keyspace == old.keyspace && $0.keys.contains(old.lower)
                     }
                     return isReplaced ? nil : "its keys have no other tablet yet"
                 }
+                guard replaced != nil else { return }
+                try output.show(["abandoned": tablet], text: "tablet \(id) is replaced")
             }
         }
     }

@@ -30,6 +30,7 @@ struct ApprovalCommand: AsyncParsableCommand {
 extension ApprovalCommand {
     struct On: AccessChangeCommand {
         static let configuration = CommandConfiguration(
+            commandName: "on",
             abstract: "Switch the two-person rule on.",
             discussion: """
                 Each person needs a certificate and a duty. Name three or more: a recovery needs \
@@ -61,6 +62,7 @@ extension ApprovalCommand {
 
     struct Off: AccessChangeCommand {
         static let configuration = CommandConfiguration(
+            commandName: "off",
             abstract: "Switch the two-person rule off. This needs an approval.",
             example: "tenon approval off --dry-run")
 
@@ -83,6 +85,7 @@ extension ApprovalCommand {
 
     struct Give: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "give",
             abstract: "Let another person take an action once.",
             discussion: """
                 If two persons approve `backup PRINCIPAL`, that agent gets the keys of backups until \
@@ -130,6 +133,7 @@ extension ApprovalCommand {
 
     struct Withdraw: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "withdraw",
             abstract: "Delete all approvals of an action.",
             example: "tenon approval withdraw drop accounts")
 
@@ -157,35 +161,35 @@ extension ApprovalCommand {
 
     struct List: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "Show the persons of the rule, and the approvals that count.",
             example: "tenon approval list --json")
 
         @OptionGroup var connection: ConnectionOptions
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         func run(with client: TenonClient) async throws {
             let (all, keyspaces) = try await client.safeguards()
-            let now = try await client.timeAndLogic(timeout: nil).time
-            present(all, covering: all.covers(of: keyspaces), at: now)
+            let now = try await client.wallTime()
+            try present(all, covering: all.covers(of: keyspaces), at: now)
         }
 
         private func present(_ safeguards: Safeguards, covering covers: [String], at now: WallTime)
+            throws
         {
             let rows: [[String]] = safeguards.approvals.filter { $0.until > now }.map {
                 ["\($0.action)", $0.person, $0.isStanding ? "withdrawn" : $0.until.secondsText]
             }
             let table = TextTable(header: ["action", "person", "until"], rows: rows)
-            if json {
-                let answer: JSON = [
-                    "persons": .strings(safeguards.persons), "approvals": table.json,
-                    "covers": .strings(covers),
-                ]
-                return print(answer.text)
-            }
-            guard !safeguards.persons.isEmpty else { return print("the two-person rule is off") }
-            print("the two-person rule is on: \(safeguards.persons.joined(separator: ", "))")
-            if !covers.isEmpty { print("it also covers: \(covers.joined(separator: ", "))") }
-            if !rows.isEmpty { print(table) }
+            let persons = safeguards.persons
+            let answer: JSONFields = [
+                "persons": persons, "approvals": table.records, "covers": covers,
+            ]
+            let state = persons.isEmpty ? "off" : "on: \(persons.joined(separator: ", "))"
+            try output.show(answer, text: "the two-person rule is \(state)")
+            guard !persons.isEmpty else { return }
+            if !covers.isEmpty { output.say("it also covers: \(covers.joined(separator: ", "))") }
+            if !rows.isEmpty { output.say(table.description) }
         }
     }
 }

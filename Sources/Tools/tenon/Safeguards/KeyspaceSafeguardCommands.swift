@@ -9,6 +9,7 @@ import TenonWire
 extension KeyspaceCommand {
     struct Lifetime: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "lifetime",
             abstract: "Set the TTL of new values whose writes name none.",
             discussion: """
                 Existing values keep their TTLs. The command needs the role security.
@@ -45,6 +46,7 @@ extension KeyspaceCommand {
 
     struct Hold: AccessChangeCommand {
         static let configuration = CommandConfiguration(
+            commandName: "hold",
             abstract: "Place a legal hold: keep all values of a keyspace, and its backups.",
             discussion: """
                 Expiry, deletes, drop, destroy and the pruning of backups stop. Puts continue, and \
@@ -70,6 +72,7 @@ extension KeyspaceCommand {
 
     struct Release: AccessChangeCommand {
         static let configuration = CommandConfiguration(
+            commandName: "release",
             abstract: "End a legal hold.",
             discussion: """
                 After the last hold, replaced and overdue values are deleted at once. The \
@@ -104,6 +107,7 @@ extension KeyspaceCommand {
 
     struct Signatures: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "signatures",
             abstract: "Require the client's signature on each write.",
             discussion: """
                 Clients sign by themselves, with the keys of their certificates. Tokens and HTTP \
@@ -130,20 +134,16 @@ extension KeyspaceCommand {
             example: "tenon keyspace safeguards --json")
 
         @OptionGroup var connection: ConnectionOptions
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         func run(with client: TenonClient) async throws {
             let (safeguards, keyspaces) = try await client.safeguards()
-            if json {
-                let rows = keyspaces.map {
-                    [JSON.Member("name", .string($0.name))] + safeguards[$0.id].json
-                }
-                return print(JSON.array(rows.map(JSON.object)).text)
-            }
-            print(
-                TextTable(
-                    header: ["keyspace"] + KeyspaceSafeguards.header,
-                    rows: keyspaces.map { [$0.name] + safeguards[$0.id].cells }))
+            let table = TextTable(
+                header: ["keyspace"] + KeyspaceSafeguards.header,
+                rows: keyspaces.map { [$0.name] + safeguards[$0.id].cells })
+            try output.show(
+                keyspaces.map { safeguards[$0.id].fields.adding(["name": $0.name]) },
+                text: table.description)
         }
     }
 }
@@ -164,14 +164,11 @@ extension KeyspaceSafeguards {
         return zip(Self.header, cells).map { "\($0) \($1)" }.joined(separator: ", ")
     }
 
-    fileprivate var json: [JSON.Member] {
+    fileprivate var fields: JSONFields {
         [
-            JSON.Member(
-                "defaultLifetimeMs", defaultLifetime.map { .integer($0.wholeMilliseconds) } ?? .null
-            ),
-            JSON.Member("signatures", .bool(requiresSignatures)),
-            JSON.Member("holds", .strings(holds)),
-            JSON.Member("heldSince", heldSince == .zero ? .null : .string("\(heldSince)")),
+            "defaultLifetimeMs": defaultLifetime?.wholeMilliseconds,
+            "signatures": requiresSignatures,
+            "holds": holds, "heldSince": heldSince == .zero ? nil : "\(heldSince)",
         ]
     }
 }

@@ -25,6 +25,7 @@ struct ProofCommand: AsyncParsableCommand {
 extension ProofCommand {
     struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "create",
             abstract: "Write the proof of a value to standard output (the default).",
             discussion: """
                 The command needs the role auditor, and the right to read the key. The exit code is \
@@ -84,6 +85,7 @@ extension ProofCommand {
 
     struct Verify: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "verify",
             abstract: "Check a proof, without a cluster.",
             discussion: """
                 The exit code is 1 if the proof fails. For a transaction over tablets, the proof \
@@ -94,7 +96,7 @@ extension ProofCommand {
         @Argument(help: "A file from `tenon proof`.") var file: String
         @Option(help: .file("The CAs to trust.")) var authorities =
             "ca.pem"
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         func run() async throws {
             try await reportingErrors(isOrder: false) {
@@ -109,9 +111,7 @@ extension ProofCommand {
                     let proof = try WriteProof(file: bytes)
                     present(proof, try proof.verify(trusting: trusted.certificates()))
                 } catch let flaw as WriteProof.Flaw {
-                    if json {
-                        print((["valid": false, "problem": .string("\(flaw)")] as JSON).text)
-                    }
+                    output.show(json: ["valid": false, "problem": .string("\(flaw)")], text: nil)
                     throw Exit.negative.reporting("the proof fails: \(flaw)")
                 }
             }
@@ -130,19 +130,18 @@ extension ProofCommand {
                 JSON.Member("record", .integer(found.record)),
                 JSON.Member("head", .string(found.head.text)),
             ]
-            guard !json else {
-                let effect = JSON.Member("provesCommit", .bool(found.version != nil))
-                return print(JSON.object([JSON.Member("valid", true), effect] + facts).text)
-            }
+            let effect = JSON.Member("provesCommit", .bool(found.version != nil))
             let verdict =
                 found.version == nil ? "only the signature is proved" : "the proof is valid"
-            print("\(verdict): \(found.event.principal) has signed this value")
+            output.show(
+                json: .object([JSON.Member("valid", true), effect] + facts),
+                text: "\(verdict): \(found.event.principal) has signed this value")
             // As JSON, a value cannot forge a line.
             for fact in facts where fact.value != .null {
-                print("  \(fact.name): \(fact.value.text)")
+                output.say("  \(fact.name): \(fact.value.text)")
             }
             if found.version == nil {
-                print(
+                output.say(
                     "it is part of a transaction over tablets: it may never have been committed")
             }
         }

@@ -29,7 +29,7 @@ extension ConnectionOptions {
             for keyspace in keyspaces where keyspace.id == action.number {
                 try all[keyspace.id].requireNoHold(on: keyspace.name)
             }
-            let now = try await client.timeAndLogic(timeout: nil).time
+            let now = try await client.wallTime()
             let approval = try all.approval(of: action, for: actor, at: now)
             return (
                 true, approval.map { "\($0.person) has approved it until \($0.until.secondsText)" }
@@ -84,12 +84,6 @@ extension AccessReport {
         case .revoke, .revokeCertificates, .grant, .safeguard(.setPersons):
             var all = rules
             all.safeguards = (try? await client.describeAtLeader())?.safeguards ?? Safeguards()
-            // Before logic version 5, the cluster keeps no such list.
-            if case .revokeCertificates(let revocation) = order,
-                case .client(let name) = revocation.holder
-            {
-                all.safeguards.revokedPersons.append(name)
-            }
             if let warning = all.lockoutWarning(at: time) {
                 Console.note("warning: \(warning)")
             } else if case .safeguard = order, all.safeguards.persons.count == 2 {
@@ -101,11 +95,6 @@ extension AccessReport {
                 Console.note(
                     "warning: a recovery from \(absent) alone would lose the hold: see `tenon serve "
                         + "--assume-hold`")
-            }
-            if let logic = (try? await client.describeAtLeader())?.logic, logic.inForce < .combining
-            {
-                Console.note(
-                    "warning: older nodes drop replaced values: run `tenon upgrade finish`")
             }
         default: break
         }

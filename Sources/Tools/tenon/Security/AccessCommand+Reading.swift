@@ -9,33 +9,36 @@ import TenonWire
 extension AccessCommand {
     struct List: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "Show all grants, roles, tokens and revocations.",
             example: "tenon access list --json")
 
         @OptionGroup var connection: ConnectionOptions
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         func run(with client: TenonClient) async throws {
-            AccessTables(try await client.accessReport()).show(asJSON: json)
+            try await AccessTables(client.accessReport()).show(output)
         }
     }
 
     struct Show: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "show",
             abstract: "Show the grants, rules, tokens and revocations of a principal.",
             example: "tenon access show payments")
 
         @OptionGroup var connection: ConnectionOptions
         @Argument(help: "The name in the client's certificate.") var principal: NameArgument
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         func run(with client: TenonClient) async throws {
-            AccessTables(try await client.accessReport(), of: "\(principal)").show(asJSON: json)
+            try await AccessTables(client.accessReport(), of: "\(principal)").show(output)
         }
     }
 
     struct Test: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "test",
             abstract: "Show whether a principal may use a key, and the rule that decides.",
             discussion: """
                 For scan and export, the key is a prefix. The exit code is 0 for yes and 1 for no.
@@ -47,7 +50,7 @@ extension AccessCommand {
         @Argument(help: "The kind of access.") var verb: Verb
         @Argument(help: "The keyspace.") var keyspace: String
         @Argument(help: "The key or tuple; %XX stands for any byte.") var key = ""
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         func run() async throws {
             guard let key = Bytes(escaped: key) else {
@@ -56,11 +59,9 @@ extension AccessCommand {
             try await connection.withClient { client in
                 let verdict = try AccessVerdict(
                     await client.accessReport(), "\(principal)", verb, keyspace, key)
-                let answer: JSON = [
-                    "allowed": .bool(verdict.isAllowed), "reason": .string(verdict.reason),
-                ]
+                let answer: JSONFields = ["allowed": verdict.isAllowed, "reason": verdict.reason]
                 let reason = Console.field(verdict.reason)
-                print(json ? answer.text : "\(verdict.isAllowed ? "yes" : "no"): \(reason)")
+                try output.show(answer, text: "\(verdict.isAllowed ? "yes" : "no"): \(reason)")
                 if !verdict.isAllowed { throw Exit.negative }
             }
         }
@@ -158,11 +159,10 @@ private struct AccessTables {
             ))
     }
 
-    func show(asJSON: Bool) {
-        guard asJSON else {
-            let filled = tables.filter { !$0.table.rows.isEmpty }.map { "\($0.name):\n\($0.table)" }
-            return print(filled.isEmpty ? "no grants" : filled.joined(separator: "\n\n"))
-        }
-        print(JSON.object(tables.map { JSON.Member($0.name, $0.table.json) }).text)
+    func show(_ output: Output) throws {
+        let filled = tables.filter { !$0.table.rows.isEmpty }.map { "\($0.name):\n\($0.table)" }
+        try output.show(
+            Dictionary(uniqueKeysWithValues: tables.map { ($0.name, $0.table.records) }),
+            text: filled.isEmpty ? "no grants" : filled.joined(separator: "\n\n"))
     }
 }

@@ -83,6 +83,7 @@ extension AccessCommand {
 
     struct Token: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "token",
             abstract: "Create and revoke service tokens.",
             discussion: """
                 A token lets a program act as a principal. Over HTTP, the program sends the header \
@@ -97,6 +98,7 @@ extension AccessCommand {
 extension AccessCommand.Token {
     struct Create: AccessChangeCommand {
         static let configuration = CommandConfiguration(
+            commandName: "create",
             abstract: "Print a new token. The cluster keeps only its digest.",
             example: "tenon access token create payments --for 30d > payments.token")
 
@@ -115,6 +117,7 @@ extension AccessCommand.Token {
 
     struct Revoke: AccessChangeCommand {
         static let configuration = CommandConfiguration(
+            commandName: "revoke",
             abstract: "Revoke all tokens of a principal.",
             example: "tenon access token revoke payments")
 

@@ -11,6 +11,7 @@ import TenonWire
 extension AuditCommand {
     struct List: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "Print events, oldest first.",
             discussion: """
                 The command does not check signatures: see `tenon audit verify`.
@@ -28,23 +29,22 @@ extension AuditCommand {
         @Option(help: "Print only the events with this verb, such as login or put.") var verb:
             String?
         @Flag(help: "Print only denials.") var denied = false
-        @Flag(help: "Print a line of JSON for each event.") var json = false
+        @OptionGroup var output: Output
 
         func run(with client: TenonClient) async throws {
             let digest = try await keyDigest(client)
             let keyspaces = Dictionary(
                 try await client.accessReport().keyspaces.map { ($0.id, $0.name) }
             ) { first, _ in first }
-            let output = OutputStream()
+            let stream = OutputStream()
             try await range.read(client) { stored in
                 let record = try AuditRecord(stored: stored.bytes, number: stored.number)
                 for event in record.events where isWanted(event, digest) {
                     let line = EventLine(event: event, record: record, keyspaces: keyspaces)
-                    try await output.write(
-                        Array((json ? line.json.text : line.text).utf8) + [UInt8(ascii: "\n")])
+                    try await stream.write(output.line(json: line.json, text: line.text))
                 }
             }
-            try await output.flush()
+            try await stream.flush()
         }
 
         private func keyDigest(_ client: TenonClient) async throws -> Bytes? {
@@ -64,6 +64,7 @@ extension AuditCommand {
 
     struct Export: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "export",
             abstract: "Write the signed records to standard output.",
             discussion: """
                 `tenon audit verify FILE` checks the file without a cluster. With --follow, the \
@@ -91,6 +92,7 @@ extension AuditCommand {
 
     struct Verify: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "verify",
             abstract: "Check that no record was changed, moved or removed.",
             discussion: """
                 The exit code is 1 if the log has a flaw. The message names the first bad record.
@@ -109,7 +111,7 @@ extension AuditCommand {
         var head: [AuditHead] = []
         @Option(help: .file("The CAs to trust (default: those of --certs)."))
         var authorities: String?
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         private static func head(_ text: String) throws -> AuditHead {
             guard let head = AuditHead(text: text) else {
@@ -125,7 +127,7 @@ extension AuditCommand {
                     try newVerifier())
                 var lines = try InputLines(path: file)
                 while let line = try await lines.nextText() { try verifier.take(line: line) }
-                present(verifier.chain, exporter: try verifier.finish())
+                try present(verifier.chain, exporter: verifier.finish())
             }
         }
 
@@ -141,7 +143,7 @@ extension AuditCommand {
                 if stored.number % 1_000 == 0 { Console.progress("record \(stored.number)") }
             }
             try verifier.finish()
-            present(verifier, exporter: nil)
+            try present(verifier, exporter: nil)
         }
 
         private func newVerifier(nodeHeads: [AuditHead] = []) throws -> ChainVerifier {
@@ -149,20 +151,19 @@ extension AuditCommand {
                 trusting: authorities, expecting: head, unlessTrimmed: nodeHeads)
         }
 
-        private func present(_ chain: ChainVerifier, exporter: Holder?) {
+        private func present(_ chain: ChainVerifier, exporter: Holder?) throws {
             let first = chain.first ?? 0
-            let answer: JSON = [
-                "first": .integer(first), "head": .string(chain.head.text),
-                "events": .integer(chain.eventCount),
-                "eventsLost": .integer(chain.lostEventCount),
-                "exportedBy": exporter.map { .string("\($0)") } ?? .null,
+            let answer: JSONFields = [
+                "first": first, "head": chain.head.text, "events": chain.eventCount,
+                "eventsLost": chain.lostEventCount, "exportedBy": exporter.map { "\($0)" },
             ]
-            guard !json else { return print(answer.text) }
-            print(
-                "records \(first) to \(chain.head.number) are whole: \(chain.eventCount) events"
+            try output.show(
+                answer,
+                text:
+                    "records \(first) to \(chain.head.number) are whole: \(chain.eventCount) events"
                     + (exporter.map { ", exported by \($0)" } ?? ""))
             if chain.lostEventCount > 0 {
-                print("nodes had to drop \(chain.lostEventCount) more events")
+                output.say("nodes had to drop \(chain.lostEventCount) more events")
             }
         }
     }

@@ -25,6 +25,7 @@ struct AuditCommand: AsyncParsableCommand {
 extension AuditCommand {
     struct Head: ClientCommand {
         static let configuration = CommandConfiguration(
+            commandName: "head",
             abstract: "Print the number and the digest of the last record.",
             discussion: """
                 Store the line outside the cluster. `tenon audit verify --head` then finds any \
@@ -33,17 +34,18 @@ extension AuditCommand {
             example: "tenon audit head")
 
         @OptionGroup var connection: ConnectionOptions
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         func run(with client: TenonClient) async throws {
             let head = try await AuditLog(client).head()
-            let answer: JSON = ["number": .integer(head.number), "head": .string(head.text)]
-            print(json ? answer.text : head.text)
+            let answer: JSONFields = ["number": head.number, "head": head.text]
+            try output.show(answer, text: head.text)
         }
     }
 
     struct Mode: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "mode",
             abstract: "Choose the requests that a keyspace records.",
             discussion: """
                 With writes and all, a killed node can lose the events of its last second. With \
@@ -64,6 +66,7 @@ extension AuditCommand {
 
     struct Trim: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "trim",
             abstract: "Delete old records. The audit log records this.",
             discussion: """
                 The command needs the role security. An auditor should export the records first.

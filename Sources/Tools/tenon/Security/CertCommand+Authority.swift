@@ -22,6 +22,7 @@ extension CertCommand {
 extension CertCommand.CA {
     struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "create",
             abstract: "Create a CA and the client admin.",
             discussion: """
                 The owner of ca.key can act as any client. Keep the folder safe, and keep a copy.
@@ -43,6 +44,7 @@ extension CertCommand.CA {
 
     struct Rotate: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "rotate",
             abstract: "Create a new CA, and renew all nodes with it.",
             discussion: """
                 All nodes must run. Clients of the old CA keep working until `tenon cert ca \
@@ -60,6 +62,7 @@ extension CertCommand.CA {
 
     struct Finish: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "finish",
             abstract: "Stop trusting the old CA.",
             discussion: "The command refuses while a node or a client still needs the old CA.",
             example: "tenon cert ca finish")

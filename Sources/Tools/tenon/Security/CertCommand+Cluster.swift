@@ -11,28 +11,35 @@ import TenonWire
 extension CertCommand {
     struct Show: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "show",
             abstract: "Show this client's certificate, and those of the nodes.",
             discussion: "Without endpoints, the command shows only the folder of --certs.",
             example: "tenon cert show --certs /var/lib/tenon/certs")
 
         @OptionGroup var connection: ConnectionOptions
-        @Flag(help: "Print JSON.") var json = false
+        @OptionGroup var output: Output
 
         func run() async throws {
             var rows: [CertificateRow] = []
             try await reportingErrors(isOrder: false) {
                 rows = [CertificateRow(try connection.certificateFolder().load())]
             }
-            // The own certificate matters most when the cluster refuses it.
-            defer { rows.show(asJSON: json) }
-            guard connection.hasEndpoints, !rows[0].holder.isNode else { return }
+            do {
+                if connection.hasEndpoints, !rows[0].holder.isNode { try await addNodes(to: &rows) }
+            } catch {
+                // The own certificate matters most when the cluster refuses it.
+                try output.show(rows)
+                throw error
+            }
+            try output.show(rows)
+        }
+
+        private func addNodes(to rows: inout [CertificateRow]) async throws {
             try await connection.withClient { client in
                 for node in try await client.describe().nodes {
                     do throws(TenonError) {
-                        rows.append(
-                            CertificateRow(
-                                holder: .node(node.id),
-                                report: try await client.certificateReport(of: node.id)))
+                        let report = try await client.certificateReport(of: node.id)
+                        rows.append(CertificateRow(holder: .node(node.id), report: report))
                     } catch {
                         Console.note("\(node.name): \(error.message)")
                     }
@@ -43,6 +50,7 @@ extension CertCommand {
 
     struct Renew: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "renew",
             abstract: "Give running nodes new keys and certificates.",
             discussion: """
                 Each node creates its own key. Its earlier certificates are revoked.
@@ -80,6 +88,7 @@ extension CertCommand {
 
     struct Revoke: AccessChangeCommand {
         static let configuration = CommandConfiguration(
+            commandName: "revoke",
             abstract: "Revoke all certificates that a client or a node has so far.",
             discussion: """
                 A client's service tokens end, too. The nodes close its connections. The name keeps \
@@ -144,6 +153,7 @@ extension CertCommand {
 extension NodeCommand {
     struct Invite: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "invite",
             abstract: "Print the token with which a new node joins.",
             discussion: """
                 The token is valid for 24 hours and one data directory. It contains a private key, \
@@ -182,10 +192,6 @@ extension NodeCommand {
 
         private func giveConsent(_ client: TenonClient) async throws {
             let directory = try await client.describe()
-            // An older program closes the connection if it gets an unknown order.
-            guard directory.logic.inForce >= .judging else {
-                throw InputError("--consent needs logic version 6: see `tenon upgrade status`")
-            }
             let version = try await client.direct(.access(.consentToSuccessor(node: node)))
             await client.awaitDirectory(version, on: directory.nodes.filter { $0.name != node })
             print("for 24 hours, the role security may run `tenon node invite \(node) --replace`")
@@ -220,7 +226,7 @@ extension NodeCommand {
 }
 
 /// A certificate as a row of `tenon cert show`.
-private struct CertificateRow: ListRow {
+private struct CertificateRow: ListRow, EncodableAsFields {
     static let header = ["name", "serial", "expires", "issued by", "trusts"]
 
     let holder: Holder
@@ -233,12 +239,10 @@ private struct CertificateRow: ListRow {
         ]
     }
 
-    var json: JSON {
+    var fields: JSONFields {
         [
-            "name": .string("\(holder)"), "serial": .string(report.serial),
-            "expires": .string(report.expiresAt.secondsText), "issuer": .string(report.authority),
-            "hosts": .array(report.hosts.map(JSON.string)),
-            "trusts": .array(report.trusted.map(JSON.string)),
+            "name": "\(holder)", "serial": report.serial, "expires": report.expiresAt.secondsText,
+            "issuer": report.authority, "hosts": report.hosts, "trusts": report.trusted,
         ]
     }
 }

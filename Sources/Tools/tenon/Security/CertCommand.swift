@@ -2,6 +2,7 @@ import ArgumentParser
 import TenonAuthority
 import TenonCore
 import TenonNode
+import TenonNodeSettings
 import TenonSecurity
 import TenonServer
 import TenonTerminal
@@ -97,8 +98,8 @@ extension CertCommand {
                             .map(\.host)
                     )
                 }
-            } catch let error as SettingError {
-                throw ValidationError("\(error)")
+            } catch let error as InputError {
+                throw ValidationError("cluster: \(error)")
             }
         }
     }

@@ -30,6 +30,7 @@ struct RoleCommand: AsyncParsableCommand {
 extension RoleCommand {
     struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "create",
             abstract: "Create a role.",
             discussion: """
                 EXAMPLE
@@ -53,6 +54,7 @@ extension RoleCommand {
 
     struct Alter: AccessChangeCommand {
         static let configuration = CommandConfiguration(
+            commandName: "alter",
             abstract: "Change a role.",
             discussion: "Settings without an option stay as they are. --allow replaces all rules.",
             example: "tenon access role alter clearing --allow 'accounts:sh/ read'")
@@ -83,6 +85,7 @@ extension RoleCommand {
 
     struct Drop: AccessChangeCommand {
         static let configuration = CommandConfiguration(
+            commandName: "drop",
             abstract: "Delete a role, and take it from all principals.",
             example: "tenon access role drop clearing")
 

@@ -7,6 +7,7 @@ import TenonOperations
 
 struct Status: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "status",
         abstract: "Show the state of all nodes and tablets.",
         discussion: """
             The exit code is 2 if no node answers.
@@ -20,8 +21,7 @@ struct Status: AsyncParsableCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
     @Flag(help: "Show the resources that each operation takes.")
     var cost = false
 
@@ -31,9 +31,9 @@ struct Status: AsyncParsableCommand {
             if cost {
                 try await Task.sleep(for: .seconds(2))
                 let cost = CostReport(from: report, to: try await self.report(client))
-                print(json ? cost.json.text : cost.text)
+                try output.show(cost, text: cost.text)
             } else {
-                print(json ? report.json.text : report.table)
+                output.show(json: report.json, text: report.table)
             }
             guard report.nodes.contains(where: { $0.status != nil }) else {
                 throw Exit.notApplied.reporting(

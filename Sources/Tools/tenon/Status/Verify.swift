@@ -8,6 +8,7 @@ import TenonOperations
 
 struct Verify: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "verify",
         abstract: "Check that all replicas have the same data, byte for byte.",
         discussion: """
             Each replica hashes its data at one version. The command also scans the tablet at \
@@ -24,8 +25,7 @@ struct Verify: AsyncParsableCommand {
     @OptionGroup var connection: ConnectionOptions
     @Option(help: .time("The longest time for one tablet (default: 60s)."))
     var patience: TimeOption?
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
 
     func run() async throws {
         try await connection.withClient(defaultTimeout: .seconds(10)) { client in
@@ -54,7 +54,8 @@ struct Verify: AsyncParsableCommand {
             for keyspace in skipped {
                 Console.note("note: skipped \(keyspace.name), which is \(keyspace.state.rawValue)")
             }
-            print(json ? Verify.json(tablets).text : Verify.table(tablets))
+            let answer: JSONFields = ["verified": tablets.allSatisfy(\.holds), "tablets": tablets]
+            try output.show(answer, text: tablets.text)
             await record(tablets, client)
             guard tablets.allSatisfy(\.holds) else { throw Exit.negative }
         }
@@ -65,8 +66,6 @@ struct Verify: AsyncParsableCommand {
         let record = VerificationRecord(
             tablets: UInt32(tablets.count), failed: UInt32(tablets.count { !$0.holds }))
         do {
-            // An older node could not read the order.
-            guard try await client.describe().logic.inForce >= .combining else { return }
             try await client.direct(.recordVerification(record))
         } catch {
             Console.note("note: the cluster has not recorded the result: \(error)")
@@ -95,37 +94,4 @@ struct Verify: AsyncParsableCommand {
         return results
     }
 
-    private static func json(_ tablets: [TabletVerification]) -> JSON {
-        [
-            "verified": .bool(tablets.allSatisfy(\.holds)),
-            "tablets": .array(tablets.map(\.json)),
-        ]
-    }
-
-    private static func table(_ tablets: [TabletVerification]) -> String {
-        let rows = tablets.flatMap(\.rows)
-        let verdict =
-            tablets.allSatisfy(\.holds)
-            ? "all replicas have the same data" : "NOT VERIFIED: see the rows that are not equal"
-        return TextTable(
-            header: ["tablet", "who", "version", "content digest", "items", "verdict"], rows: rows
-        ).description + "\n" + (faults(of: tablets) + [verdict]).joined(separator: "\n")
-    }
-
-    /// Returns a line for each node and kind of fault. The table can have thousands of rows.
-    static func faults(of tablets: [TabletVerification]) -> [String] {
-        var found: [String: [TabletID]] = [:]
-        for tablet in tablets {
-            for replica in tablet.replicas {
-                guard let kind = tablet.fault(of: replica)?.prefix(while: { $0 != ":" }) else {
-                    continue
-                }
-                found["\(replica.node): \(kind)", default: []].append(tablet.tablet)
-            }
-        }
-        return found.sorted { $0.key < $1.key }.map { fault, tablets in
-            let more = tablets.count > 1 ? " and \(tablets.count - 1) more" : ""
-            return Console.field("\(fault) (tablet \(tablets[0])\(more))")
-        }
-    }
 }

@@ -9,6 +9,7 @@ import TenonOperations
 /// `tenon explain`: the losses that a keyspace survives, with the reasons.
 struct Explain: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "explain",
         abstract: "Show which losses a keyspace survives, and what its writes wait for.",
         discussion: """
             For each tablet, the command shows its voters, the voters that are left after each \
@@ -27,8 +28,7 @@ struct Explain: AsyncParsableCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Print JSON.")
-    var json = false
+    @OptionGroup var output: Output
     @Argument(help: "The name of the keyspace.")
     var keyspace: String?
     @OptionGroup(title: "Without a cluster") var plan: PlanOptions
@@ -42,8 +42,8 @@ struct Explain: AsyncParsableCommand {
     func run() async throws {
         guard let keyspace else {
             return try await reportingClusterErrors {
-                let comparison = try await plan.compare()
-                print(json ? comparison.json.text : comparison.text)
+                let comparison = try plan.compare()
+                try output.show(comparison, text: comparison.text)
             }
         }
         try await connection.withClient(defaultTimeout: .seconds(3)) { client in
@@ -55,7 +55,7 @@ struct Explain: AsyncParsableCommand {
             let explanation = Explanation(
                 keyspace, in: led, down: report.lost, missing: missing,
                 roundTrips: report.roundTrips)
-            print(json ? explanation.json.text : explanation.text)
+            try output.show(explanation, text: explanation.text)
             if !explanation.risks.isEmpty { throw Exit.negative }
         }
     }

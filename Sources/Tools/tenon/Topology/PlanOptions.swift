@@ -47,10 +47,9 @@ struct PlanOptions: ParsableArguments {
     }
 
     /// Reads the file, and compares the policies that its nodes could keep.
-    func compare() async throws -> PolicyComparison {
+    func compare() throws -> PolicyComparison {
         let path = topology ?? ""
-        let file = try await TopologyFile.read(from: path, isOnlyPlan: true, nodes: deployed(path))
-        {
+        let file = try TopologyFile.read(from: path, isOnlyPlan: true, nodes: deployed(path)) {
             Console.note("warning: \($0)")
         }
         let nodes = file.nodes.enumerated().map {
@@ -68,11 +67,11 @@ struct PlanOptions: ParsableArguments {
     }
 
     /// Returns the nodes in a file of `tenon deploy`, with the witnesses last; nil for other files.
-    private func deployed(_ path: String) async throws -> [TopologyFile.Node]? {
+    private func deployed(_ path: String) throws -> [TopologyFile.Node]? {
         guard let source = try? PrivateFile(path: path).read().array,
             DeploymentReader.describesHosts(source)
         else { return nil }
-        let nodes = try await Deployment.read(source, from: path).deployment.nodes
+        let nodes = try Deployment.read(source, from: path).deployment.nodes
         return (nodes.filter { !$0.isWitness } + nodes.filter(\.isWitness)).map {
             TopologyFile.Node(
                 name: $0.name, city: $0.host.city, dc: $0.host.dc, witness: $0.isWitness,

@@ -18,6 +18,7 @@ struct TopologyCommand: AsyncParsableCommand {
 extension TopologyCommand {
     struct Check: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "check",
             abstract:
                 "Show for each keyspace whether it survives the loss of a node, datacenter or city.",
             discussion: """
@@ -37,14 +38,13 @@ extension TopologyCommand {
             example: "tenon topology check --json")
 
         @OptionGroup var connection: ConnectionOptions
-        @Flag(help: "Print JSON.")
-        var json = false
+        @OptionGroup var output: Output
 
         func run() async throws {
             try await connection.withClient(defaultTimeout: .seconds(3)) { client in
                 let directory = try await client.describe()
                 let check = TopologyCheck(directory, as: try await StatusReport(asking: client))
-                print(json ? check.json.text : check.text)
+                try output.show(check, text: check.text)
                 if !check.risks.isEmpty { throw Exit.negative }
             }
         }

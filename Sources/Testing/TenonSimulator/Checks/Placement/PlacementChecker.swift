@@ -1,7 +1,9 @@
 internal import TenonCore
 internal import TenonDirectory
 internal import TenonNode
+internal import TenonNodeLoop
 internal import TenonRaft
+internal import TenonReplica
 internal import TenonWire
 
 extension Check {

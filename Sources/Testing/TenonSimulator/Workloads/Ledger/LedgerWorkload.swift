@@ -199,7 +199,6 @@ package final class LedgerWorkload: Workload {
         var pass = Transaction(
             conditions: [], then: [.get(key: briefKey.take() ?? passKey()), write])
         if case .putExpiring = write, generator.happens(percent: 70) {
-            // Only values of logic version 4 end on time. Below it, a leader refuses this addition.
             var addition = Addition(key: key, amount: 1)
             addition.keepsLifetime = true
             (pass.else, lifetimes[value]) = ([.add(addition)], lifetime)
