@@ -439,9 +439,9 @@ let tests: [Target] = [
         name: "TenonCommandTests",
         dependencies: wholeNode + [
             "TenonAuthority", "TenonClient", "TenonDataCommands", "TenonDeploy", "TenonFolders",
-            "TenonLocalCluster", "TenonOperations", "TenonRecovery", "TenonRequests",
-            "TenonSecurity", "TenonServer", "TenonTerminal", "TenonTestTraits", "TenonText",
-            "tenon", .argumentParser,
+            "TenonLocalCluster", "TenonMemory", "TenonOperations", "TenonRecovery",
+            "TenonRequests", "TenonSecurity", "TenonServer", "TenonTerminal", "TenonTestTraits",
+            "TenonText", "tenon", .argumentParser,
         ]),
     .testTarget(
         name: "TenonEtcdTests",

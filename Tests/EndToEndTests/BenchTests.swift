@@ -24,11 +24,14 @@ struct BenchTests {
         try await TestCluster.with(nodes: 1) { cluster in
             try await cluster.succeed("put", "sh/0000000000000000", "100")
             let bench = ["bench", "--key-prefix", "sh/", "--keys", "20", "--clients", "2"]
-            for workload in ["get", "put", "transfer"] {
+            for workload in ["get", "put", "transfer", "conditional-put", "closure", "payment"] {
                 let run = try await cluster.tenon(
                     arguments: bench + ["--workload", workload, "--seconds", "0.1"])
                 #expect(run.exitCode == 0, "\(run.output)\(run.errors)")
             }
+            let jobs = try await cluster.tenon(
+                "bench", "--workload", "job", "--clients", "2", "--seconds", "0.1")
+            #expect(jobs.exitCode == 0, "\(jobs.output)\(jobs.errors)")
             let lasting = try await cluster.tenon(
                 arguments: bench + ["--workload", "put", "--seconds", "0.1", "--keep-keys"])
             #expect(lasting.exitCode == 2 && lasting.errors.contains("without keys"))

@@ -11,11 +11,16 @@ import TenonWire
 
 /// The operations of a benchmark's clients.
 enum BenchWorkload: String, ExpressibleByArgument, CaseIterable, Sendable {
-    case put, get, mixed, scan, transfer, queue, sessions, window
+    case put, get, mixed, scan
+    case conditionalPut = "conditional-put"
+    case transfer, closure, payment, job, queue, sessions, window
     case dailySet = "daily-set"
 
     /// The load that ``AgingBench`` runs; nil for the workloads of ``BenchRun``.
     var aging: AgingLoad.Kind? { AgingLoad.Kind(rawValue: rawValue) }
+
+    /// Whether the workload has accounts, whose sum must stay the same.
+    var movesMoney: Bool { [.transfer, .closure, .payment].contains(self) }
 }
 
 /// The threads that run the tasks of a benchmark's clients.
@@ -35,9 +40,15 @@ struct Bench: AsyncParsableCommand {
             and latency counts from the due time. Requests that still wait for a client after \
             --seconds are reported as not sent, and have no latency.
 
-            At the end, the command reads every written value back. After transfers, it checks \
-            that the sum of the accounts is unchanged. The exit code is 1 if a value or the sum \
-            is wrong.
+            mixed has half puts and half gets, and a scan reads 100 keys. A conditional-put names \
+            the version that it replaces. A transfer adds to two of --keys accounts, and a closure \
+            first reads both. A payment has a business key, a debit with a bound, a credit, and \
+            two statement entries with a text of --value-size. A job is enqueued, and its client \
+            waits until a worker of the queue has got it.
+
+            At the end, the command reads every written value back. It checks that the sum of the \
+            accounts is unchanged, that a sample of the payments is in the statements, and that \
+            the queue is empty. The exit code is 1 if a check fails.
 
             The benchmark changes no other keys: it uses a new range behind --key-prefix, and \
             deletes the range at the end. With --keep-keys, it takes the whole prefix, which must \
@@ -57,14 +68,12 @@ struct Bench: AsyncParsableCommand {
               tenon bench --keyspace accounts --key-prefix sh/ --workload get --clients 1
               tenon bench --workload get --clients 1024 --client-threads 4
               tenon bench --workload put --clients 32 --connections 32
+              tenon bench --local 3 --workload payment --keys 10000 --history 4
               tenon bench --local 3 --workload queue --clients 8 --keys 100000 --history 20
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Option(
-        help:
-            "mixed has half puts and half gets, a scan reads 100 keys, a transfer changes two keys."
-    )
+    @Option(help: "The operation of each client.")
     var workload: BenchWorkload
     @Option(help: "The number of clients.")
     var clients = 256
@@ -100,8 +109,12 @@ struct Bench: AsyncParsableCommand {
     @Option(
         help: ArgumentHelp("The operations per second of all clients together.", valueName: "ops"))
     var rate: Double?
-    @Option(help: ArgumentHelp("Write n times the live keys of an aging workload.", valueName: "n"))
-    var history = 10
+    @Option(
+        help: ArgumentHelp(
+            "Write n times the live keys of an aging workload (default: 10). For payment, first "
+                + "store n payments from each account (default: 0).",
+            valueName: "n"))
+    var history: Int?
     @Option(
         help: .time(
             "The time without writes after an aging workload; more than the retention (default: 90s)."
@@ -126,6 +139,14 @@ struct Bench: AsyncParsableCommand {
 
     /// The longest prefix, in bytes. It leaves space for the room and for the keys of any workload.
     private static let prefixBytesMax = Limits.keyBytesMax - 128
+
+    /// The longest text of a payment or a job, in bytes. A payment has two copies of its text.
+    private static let textBytesMax = 65_536
+    /// The most keys whose versions the clients of conditional puts keep in memory.
+    private static let versionsMax = 100_000_000
+    private static let earlierPaymentsMax = 1_000_000_000_000
+
+    private var historyOrDefault: Int { history ?? (workload.aging == nil ? 0 : 10) }
 
     func validate() throws {
         try require(
@@ -159,7 +180,38 @@ struct Bench: AsyncParsableCommand {
         try require(
             form.key(keyPrefix, "--key-prefix").tenonBytes.count <= Self.prefixBytesMax,
             "--key-prefix may have at most \(Self.prefixBytesMax) bytes.")
-        if workload.aging != nil { try validateAging() }
+        try validateWorkload()
+    }
+
+    private func validateWorkload() throws {
+        if [.closure, .payment].contains(workload) {
+            try require(keys >= 2, "For this workload, --keys must be at least 2.")
+        }
+        if [.payment, .job].contains(workload) {
+            try require(
+                valueSize <= Self.textBytesMax,
+                "For this workload, --value-size must be at most \(Self.textBytesMax).")
+        }
+        switch workload {
+        case .conditionalPut:
+            try require(
+                (clients...Self.versionsMax).contains(keys),
+                "For this workload, --keys must be from --clients to \(Self.versionsMax).")
+        case .payment:
+            try require(
+                (0...Self.earlierPaymentsMax / keys).contains(historyOrDefault),
+                "--history times --keys must be from 0 to \(Self.earlierPaymentsMax).")
+        case .job:
+            try require(
+                clients <= BenchQueue.clientsMax,
+                "For this workload, --clients must be at most \(BenchQueue.clientsMax).")
+            try require(
+                keyPrefix.isEmpty && !keepKeys,
+                "Use the workload job without --key-prefix and --keep-keys, because a queue "
+                    + "chooses its own keys.")
+        case .queue, .sessions, .window, .dailySet: try validateAging()
+        case .put, .get, .mixed, .scan, .transfer, .closure: break
+        }
     }
 
     private func validateAging() throws {
@@ -169,7 +221,7 @@ struct Bench: AsyncParsableCommand {
             )
         }
         try require(
-            history > 0 && history <= AgingLoad.recordsMax / keys,
+            historyOrDefault > 0 && historyOrDefault <= AgingLoad.recordsMax / keys,
             "--history times --keys must be from 1 to \(AgingLoad.recordsMax).")
         // A transaction can contain two values.
         try require(
@@ -247,7 +299,8 @@ struct Bench: AsyncParsableCommand {
 
     private func measure(_ client: TenonClient) async throws {
         try await refuseDefaultLifetime(client)
-        let prefix = try form.key(keyPrefix, "--key-prefix").tenonBytes
+        let chosen = try form.key(keyPrefix, "--key-prefix").tenonBytes
+        let prefix = workload == .job ? BenchQueue.roomPrefix : chosen
         let space = client.keyspace(keyspace)
         let job = BenchJob(
             plan: BenchPlan(
@@ -255,9 +308,10 @@ struct Bench: AsyncParsableCommand {
                 clientThreads: clientThreads, connections: connections ?? clientThreads,
                 executor: executor, keys: BenchKeys(count: UInt64(keys), valueSize: valueSize),
                 seconds: seconds, rate: rate, isSkewed: skewed),
-            watches: watches, probe: probe, history: history, rest: rest?.duration ?? .seconds(90),
+            watches: watches, probe: probe, history: historyOrDefault,
+            rest: rest?.duration ?? .seconds(90),
             output: output)
-        if keepKeys || local != nil {
+        if workload != .job, keepKeys || local != nil {
             try await job.run(client, in: .lasting(prefix, in: space))
         } else {
             try await BenchRoom.withTemporary(under: prefix, in: space) {

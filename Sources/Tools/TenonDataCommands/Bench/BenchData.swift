@@ -7,18 +7,12 @@ struct BenchData: Sendable {
     let keyspace: Keyspace
     let keys: BenchKeys
 
-    private static let putsOfBatchMax = 4_096
-    private static let batchesInFlight = 16
     private static let keysOfReadMax = 512
     private static let readsInFlight = 8
-    /// The largest total size of the values in a batch of puts, or in a read. Without this bound,
-    /// parallel batches of large values would not fit into memory.
-    private static let batchBytesMax = 4 << 20
 
-    /// The number of values that fit into a batch, at least 1.
-    private var valuesOfBatchMax: Int { max(1, BenchData.batchBytesMax / max(1, keys.valueSize)) }
-    private var putsOfBatch: Int { min(BenchData.putsOfBatchMax, valuesOfBatchMax) }
-    private var keysOfRead: Int { min(BenchData.keysOfReadMax, valuesOfBatchMax) }
+    private var keysOfRead: Int {
+        BenchFill.batchCount(ofSize: keys.valueSize, limit: BenchData.keysOfReadMax)
+    }
 
     /// Keeps the stock of the room true for a run that writes values of its size.
     ///
@@ -36,29 +30,20 @@ struct BenchData: Sendable {
         try await room.setStock(BenchRoom.Stock(count: keys.count, valueSize: keys.valueSize))
     }
 
-    private func fillIn() async throws {
-        try await withThrowingTaskGroup(of: Int.self) { group in
-            var filled = 0
-            var running = 0
-            for start in stride(from: 0, to: keys.count, by: putsOfBatch) {
-                if running == BenchData.batchesInFlight, let count = try await group.next() {
-                    running -= 1
-                    filled += count
-                    Console.progress("filling in: \(filled) of \(keys.count) keys")
-                }
-                running += 1
-                let places = start..<min(keys.count, start + UInt64(putsOfBatch))
-                group.addTask { try await put(places) }
-            }
-            try await group.waitForAll()
+    /// Stores all keys again, and returns their versions.
+    func refill(_ room: BenchRoom) async throws -> [Version] {
+        try await prepare(room, fills: false)
+        var versions = [Version](repeating: .zero, count: Int(keys.count))
+        try await fillIn { first, stored in
+            versions.replaceSubrange(Int(first)..<Int(first) + stored.count, with: stored)
         }
-        Console.progressEnded()
+        return versions
     }
 
-    private func put(_ places: Range<UInt64>) async throws(TenonError) -> Int {
-        try await keyspace.putMany(
-            places.map { (keys.key($0), keys.value($0, sequence: 0)) }, timeout: .seconds(60)
-        ).count
+    private func fillIn(stored: (UInt64, [Version]) -> Void = { _, _ in }) async throws {
+        try await BenchFill(keyspace: keyspace, recordBytes: keys.valueSize).store(
+            keys.count, "keys", record: { (keys.key($0), keys.value($0, sequence: 0)) },
+            stored: stored)
     }
 
     private func needsValues() async throws(TenonError) -> Bool {
@@ -161,14 +146,27 @@ extension BenchData {
         }
     }
 
+    /// Returns the key of the account with a number.
+    typealias AccountKey = @Sendable (UInt64) -> Bytes
+
     /// Returns the balance at one moment; nil if the accounts keep changing, or are too many.
-    func settledBalance() async throws -> Balance? {
+    func settledBalance(of account: @escaping AccountKey) async throws -> Balance? {
         guard keys.count <= BenchData.accountsMax else { return nil }
         defer { Console.progressEnded() }
-        return try await Balance.settled { try await readBalance() }
+        return try await Balance.settled { try await readBalance(of: account) }
     }
 
-    private func readBalance() async throws -> Balance {
+    /// Compares the sum of the accounts with an earlier one, if both are known.
+    func compareSum(of account: @escaping AccountKey, with opening: Balance?) async throws
+        -> Comparison
+    {
+        guard let opening, let closing = try await settledBalance(of: account) else {
+            return Comparison()
+        }
+        return Comparison(from: opening, to: closing)
+    }
+
+    private func readBalance(of account: @escaping AccountKey) async throws -> Balance {
         try await withThrowingTaskGroup(of: [StoredValue].self) { group in
             var balance = Balance()
             let starts = stride(from: 0, to: keys.count, by: BenchData.keysOfReadMax)
@@ -179,7 +177,7 @@ extension BenchData {
                 }
                 let places = start..<min(keys.count, start + UInt64(BenchData.keysOfReadMax))
                 group.addTask {
-                    try await keyspace.readMany(places.map(keys.account), timeout: .seconds(60))
+                    try await keyspace.readMany(places.map(account), timeout: .seconds(60))
                         .compactMap(\.value)
                 }
             }
@@ -197,7 +195,8 @@ extension BenchData.Comparison {
         self.init(compared: closing.accounts, sumChange: closing.sum &- opening.sum)
     }
 
-    fileprivate mutating func add(_ other: BenchData.Comparison) {
+    /// Adds the counts of another comparison.
+    mutating func add(_ other: BenchData.Comparison) {
         compared += other.compared
         mismatches += other.mismatches
     }

@@ -11,8 +11,9 @@ struct BenchJob: Sendable {
     let watches: Int
     /// The folder whose disk is watched for pauses.
     let probe: String?
-    /// The ``AgingBench/history`` and the ``AgingBench/rest`` of an aging workload.
+    /// The ``AgingBench/history`` or the ``BenchRun/history``.
     let history: Int
+    /// The ``AgingBench/rest``.
     let rest: Duration
     let output: Output
 
@@ -39,7 +40,9 @@ struct BenchJob: Sendable {
         try await reportingClusterErrors { pauseProbe = try probe.map(PauseProbe.init) }
         defer { pauseProbe?.stop() }
         return try await BenchWatches(count: watches, plan: plan).during(like: threads.first) {
-            try await BenchRun(threads: threads, plan: plan, room: room, probe: pauseProbe).run()
+            try await BenchRun(
+                threads: threads, plan: plan, room: room, history: history, probe: pauseProbe
+            ).run()
         }
     }
 

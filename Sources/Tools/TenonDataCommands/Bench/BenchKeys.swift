@@ -68,6 +68,14 @@ struct BenchKeys: Hashable, Sendable {
         return value == self.value(place, sequence: sequence)
     }
 
+    /// Returns 16 hexadecimal digits for each number.
+    static func text(of numbers: [UInt64]) -> String {
+        let bytes = [UInt8](capacity: digits * numbers.count) { bytes in
+            for number in numbers { append(number, to: &bytes) }
+        }
+        return String(decoding: bytes, as: UTF8.self)
+    }
+
     /// The number of hexadecimal digits of a 64-bit number.
     private static let digits = 16
     private static let accountSuffix = Array("/account".utf8)
@@ -84,7 +92,8 @@ struct BenchKeys: Hashable, Sendable {
         }
     }
 
-    private static func permuted(_ value: UInt64) -> UInt64 {
+    /// Returns a number that looks random, and differs for each `value`.
+    static func permuted(_ value: UInt64) -> UInt64 {
         var mixed = value
         mixed = (mixed ^ (mixed >> 30)) &* 0xBF58_476D_1CE4_E5B9
         mixed = (mixed ^ (mixed >> 27)) &* 0x94D0_49BB_1331_11EB

@@ -13,6 +13,8 @@ struct BenchRun {
     let threads: BenchThreads
     let plan: BenchPlan
     let room: BenchRoom
+    /// The number of payments from each account that precede the workload `payment`.
+    let history: Int
     /// Watches the machine for pauses; nil without `--probe`.
     let probe: PauseProbe?
 
@@ -21,24 +23,70 @@ struct BenchRun {
     /// - Throws: an error before or after the measurement. The report counts the errors of measured
     ///   operations.
     func run() async throws -> BenchReport {
-        let client = threads.first
-        let keyspace = client.keyspace(plan.keyspace)
+        let keyspace = threads.keyspace(of: 0)
         let data = BenchData(keyspace: keyspace, keys: plan.keys)
-        if plan.workload != .transfer { try await data.prepare(room, fills: plan.workload != .put) }
-        let opening = plan.workload == .transfer ? try await data.settledBalance() : nil
+        switch plan.workload {
+        case .transfer, .closure:
+            let account: BenchData.AccountKey = { plan.keys.account($0) }
+            let opening = try await data.settledBalance(of: account)
+            return try await measure { _ in try await data.compareSum(of: account, with: opening) }
+        case .payment:
+            return try await measurePayments(data)
+        case .job:
+            return try await measureJobs(in: keyspace)
+        case .conditionalPut:
+            return try await measure(.init(versions: data.refill(room))) {
+                try await data.compare($0.flatMap(\.written))
+            }
+        case .put, .get, .mixed, .scan:
+            try await data.prepare(room, fills: plan.workload != .put)
+            return try await measure { try await data.compare($0.flatMap(\.written)) }
+        case .queue, .sessions, .window, .dailySet:
+            preconditionFailure("the workload \(plan.workload) belongs to AgingBench")
+        }
+    }
+
+    private func measurePayments(_ data: BenchData) async throws -> BenchReport {
+        let ledger = BenchLedger(keys: plan.keys)
+        try await BenchLedgerPast(ledger: ledger, rounds: UInt64(history)).store(in: data.keyspace)
+        let account: BenchData.AccountKey = { ledger.balanceKey($0) }
+        let opening = try await data.settledBalance(of: account)
+        return try await measure { results in
+            var found = try await data.compareSum(of: account, with: opening)
+            found.add(try await ledger.audit(results.flatMap(\.payments), in: data.keyspace))
+            return found
+        }
+    }
+
+    private func measureJobs(in keyspace: Keyspace) async throws -> BenchReport {
+        let queue = BenchQueue(prefix: room.prefix, clients: plan.clients)
+        return try await queue.whileConsuming(
+            in: keyspace, on: threads.executor(of: 0), seconds: plan.seconds
+        ) {
+            try await measure(.init(queue: queue)) { results in
+                BenchData.Comparison(
+                    compared: results.reduce(0) { $0 + $1.latencies.count },
+                    mismatches: try await queue.unfinishedLists(in: keyspace))
+            }
+        }
+    }
+
+    /// Runs the clients, and then `check` with their results.
+    private func measure(
+        _ supplies: BenchWorker.Supplies = .init(),
+        check: ([BenchWorker.Result]) async throws -> BenchData.Comparison
+    ) async throws -> BenchReport {
+        let client = threads.first
         let before = try await StatusReport(asking: client)
         let cpuBefore = BenchRun.cpuSeconds
         let watch = Stopwatch()
         let start = DrillClock.now
-        let results = await work()
+        let results = await work(supplies)
         let seconds = watch.seconds
         let cpu = BenchRun.cpuSeconds - cpuBefore
         let pauses = probe?.pauses(since: start)
         let after = try await StatusReport(asking: client)
-        var comparison = try await data.compare(results.flatMap(\.written))
-        if let opening, let closing = try await data.settledBalance() {
-            comparison = BenchData.Comparison(from: opening, to: closing)
-        }
+        let comparison = try await check(results)
         var report = BenchReport(
             plan: plan, seconds: seconds, results: results, comparison: comparison,
             nodes: BenchReport.nodes(before: before, after: after), clientCPUSeconds: cpu)
@@ -48,7 +96,7 @@ struct BenchRun {
         return report
     }
 
-    private func work() async -> [BenchWorker.Result] {
+    private func work(_ supplies: BenchWorker.Supplies) async -> [BenchWorker.Result] {
         let start = ContinuousClock.now
         var random = SeededGenerator(seed: UInt64.random(in: 0 ... .max))
         return await withTaskGroup(of: BenchWorker.Result.self) { group in
@@ -58,7 +106,8 @@ struct BenchRun {
                 let seed: UInt64 = random.next()
                 let work: @Sendable @concurrent () async -> BenchWorker.Result = {
                     await BenchWorker(
-                        plan, threads.keyspace(of: number), number: number, seed: seed
+                        plan, threads.keyspace(of: number), number: number, seed: seed,
+                        supplies: supplies
                     )
                     .run(from: start)
                 }
@@ -205,7 +254,7 @@ extension BenchReport: EncodableAsFields {
         if unsent > 0 {
             lines.append("not sent: \(unsent) due requests, whose wait is not in the latency")
         }
-        if plan.workload == .transfer {
+        if plan.workload.movesMoney {
             let unknown =
                 "not checked (still changing, or --keys is above \(BenchData.accountsMax))"
             let change = comparison.sumChange.map { $0 == 0 ? "unchanged" : "changed by \($0)" }

@@ -39,6 +39,14 @@ struct BenchWorker {
         let version: Version
     }
 
+    /// The results of the preparation that some workloads need.
+    struct Supplies: Sendable {
+        /// For `conditional-put`: the version of each key.
+        var versions: [Version] = []
+        /// For `job`.
+        var queue: BenchQueue?
+    }
+
     /// The results of a client.
     struct Result: Sendable {
         /// The latency of each successful operation, in microseconds. At a fixed rate, the latency
@@ -53,6 +61,8 @@ struct BenchWorker {
         /// The last error, for a person.
         var problem: String?
         var written: [Written] = []
+        /// A sample of the acknowledged payments: the first, the second, the fourth, and so on.
+        var payments: [BenchLedger.Payment] = []
         /// The number of wrong or missing values that the client has read.
         var mismatches = 0
     }
@@ -65,17 +75,28 @@ struct BenchWorker {
     private let number: Int
     /// The end of the benchmark's keys. A scan must not read the keys of others behind it.
     private let scanEnd: Bytes?
+    private let queue: BenchQueue?
+    /// The versions of the keys that only this client writes: key `number`, and each further key
+    /// at a distance of `plan.clients`.
+    private var versions: [Version]
     private var random: SeededGenerator
     private var result = Result()
     /// The number of the last write. Each client has its own range, so the numbers are unique
     /// within a run.
     private var sequence: UInt64
 
-    init(_ plan: BenchPlan, _ keyspace: Keyspace, number: Int, seed: UInt64) {
+    init(
+        _ plan: BenchPlan, _ keyspace: Keyspace, number: Int, seed: UInt64,
+        supplies: Supplies = Supplies()
+    ) {
         self.plan = plan
         self.keyspace = keyspace
         self.number = number
         scanEnd = Bytes(plan.keys.prefix).prefixRange.to
+        queue = supplies.queue
+        versions = stride(from: number, to: supplies.versions.count, by: plan.clients).map {
+            supplies.versions[$0]
+        }
         random = SeededGenerator(seed: seed)
         sequence = UInt64(number + 1) << 40
         result.latencies.reserveCapacity(256)
@@ -126,7 +147,7 @@ struct BenchWorker {
     @inline(__always)
     private mutating func step() async -> Bool {
         let place = plan.place(&random)
-        do throws(TenonError) {
+        do {
             switch plan.workload {
             case .put: try await put(place)
             case .get: try await get(place)
@@ -134,6 +155,10 @@ struct BenchWorker {
                 if random.below(2) == 0 { try await put(place) } else { try await get(place) }
             case .scan: try await scan(place)
             case .transfer: try await transfer(from: place)
+            case .conditionalPut: try await replace(near: place)
+            case .closure: try await transferInClosure(from: place)
+            case .payment: try await pay(from: place)
+            case .job: try await deliverJob(place)
             case .queue, .sessions, .window, .dailySet:
                 preconditionFailure("the workload \(plan.workload) belongs to AgingBench")
             }
@@ -156,10 +181,66 @@ struct BenchWorker {
         result.written.append(Written(place: place, version: version))
     }
 
+    /// Writes one of this client's keys, on the condition that it still has the known version.
+    private mutating func replace(near place: UInt64) async throws(TenonError) {
+        let index = Int(place) / plan.clients % versions.count
+        let own = UInt64(index * plan.clients + number)
+        sequence += 1
+        let value = plan.keys.value(own, sequence: sequence)
+        do {
+            versions[index] = try await keyspace.write(
+                plan.keys.key(own), value, if: .version(versions[index])
+            ).value
+        } catch  where error.kind == .conditionFailed {
+            // Only a write of this client that has failed can explain another version.
+            if result.problem == nil { result.mismatches += 1 }
+            versions[index] = error.current?.version ?? .zero
+            throw error
+        }
+        result.written.append(Written(place: own, version: versions[index]))
+    }
+
+    /// Draws the number of another account.
+    private mutating func partner(of place: UInt64) -> UInt64 {
+        (place + 1 + random.below(max(1, plan.keys.count - 1))) % plan.keys.count
+    }
+
+    /// Moves 1 to another account like ``transfer(from:)``, but computes both balances here.
+    private mutating func transferInClosure(from place: UInt64) async throws {
+        let accounts = [place, partner(of: place)].map(plan.keys.account)
+        try await keyspace.transaction { tx in
+            let balances = try await tx.getMany(accounts).map {
+                $0.flatMap { Addition.number(in: $0.bytes) } ?? 0
+            }
+            tx.put(accounts[0], "\(balances[0] &- 1)")
+            tx.put(accounts[1], "\(balances[1] &+ 1)")
+        }
+    }
+
+    private mutating func pay(from place: UInt64) async throws {
+        let ledger = BenchLedger(keys: plan.keys)
+        let payee = partner(of: place)
+        let payment = ledger.payment(from: place, to: payee, &random)
+        do {
+            try await ledger.book(payment, in: keyspace)
+        } catch let error as TenonError where [.conditionFailed, .keyReused].contains(error.kind) {
+            result.mismatches += 1
+            throw error
+        }
+        if (result.latencies.count + 1).nonzeroBitCount == 1 { result.payments.append(payment) }
+    }
+
+    private mutating func deliverJob(_ place: UInt64) async throws {
+        sequence += 1
+        let text = plan.keys.value(place, sequence: sequence).text ?? ""
+        let message = BenchQueue.Message(client: number, number: sequence, text: text)
+        if try await queue?.deliver(message, in: keyspace) != true { result.mismatches += 1 }
+    }
+
     /// Moves 1 to another account. The accounts lie beside the keys of the other workloads.
     @inline(__always)
     private mutating func transfer(from place: UInt64) async throws(TenonError) {
-        let other = (place + 1 + random.below(max(1, plan.keys.count - 1))) % plan.keys.count
+        let other = partner(of: place)
         let steps: [Operation] = [
             .add(Addition(key: plan.keys.account(place), amount: -1).shared),
             .add(Addition(key: plan.keys.account(other), amount: 1).shared),
@@ -176,9 +257,9 @@ struct BenchWorker {
     }
 
     private mutating func scan(_ place: UInt64) async throws(TenonError) {
+        let first = plan.keys.key(place)
         let page = try await keyspace.firstItems(
-            of: ScanRange(from: plan.keys.key(place), to: scanEnd), limit: BenchWorker.scanLimit)
-        // Key 0 is the smallest key, so a scan from there finds at least one key.
-        if page.items.isEmpty, place == 0 { result.mismatches += 1 }
+            of: ScanRange(from: first, to: scanEnd), limit: BenchWorker.scanLimit)
+        if page.items.first?.key != first { result.mismatches += 1 }
     }
 }
