@@ -1,13 +1,15 @@
 // Benchmarks/cost preloads this library into the nodes and the client.
 //
 // It makes the counts independent of the machine's speed: once the cluster serves, a clock advances
-// only when it is read. It also limits the profiles to the measured part of `tenon bench`.
+// only when it is read. It also limits the profiles to the measured part of `tenon bench`, and
+// notes the context switches of this part in each profile.
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <semaphore.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -48,13 +50,27 @@ static void attach(void) {
 
 static int64_t nanoseconds(struct timespec time) { return time.tv_sec * second + time.tv_nsec; }
 
+// The times that a thread of this process has left the core in order to wait. These are all
+// switches that the program causes, because no thread interrupts another one. Valgrind's own lock
+// adds none: a thread releases it before it waits. Other work on the machine causes only
+// involuntary switches.
+static long context_switches(void) {
+    struct rusage usage;
+    if (syscall(SYS_getrusage, RUSAGE_SELF, &usage)) abort();
+    return usage.ru_nvcsw;
+}
+
 static void follow_client(void) {
+    static long switches_before;
     int64_t wanted = control->is_counting;
     if (atomic_exchange(&is_counting, wanted) == wanted) return;
     if (wanted) {
         CALLGRIND_START_INSTRUMENTATION;
+        switches_before = context_switches();
     } else {
-        CALLGRIND_DUMP_STATS;
+        char note[64];
+        snprintf(note, sizeof note, "context switches %ld", context_switches() - switches_before);
+        CALLGRIND_DUMP_STATS_AT(note);
         CALLGRIND_STOP_INSTRUMENTATION;
     }
 }

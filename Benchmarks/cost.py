@@ -35,6 +35,7 @@ class Load(NamedTuple):
     clients: int
     keys: int
     seconds: float
+    executor: str = "client"
 
 
 LOADS = {
@@ -44,6 +45,10 @@ LOADS = {
     "lone-put": Load("put", 1, 1_000_000, 0.02),
     "put": Load("put", 100, 1_000_000, 0.1),
     "transfer": Load("transfer", 100, WARM_KEYS, 0.04),
+    "payment": Load("payment", 100, WARM_KEYS, 0.08),
+    "ordinary-put": Load("put", 100, 1_000_000, 0.1, "global"),
+    "ordinary-lone-put": Load("put", 1, 1_000_000, 0.02, "global"),
+    "ordinary-lone-get": Load("get", 1, WARM_KEYS, 0.02, "global"),
     "spread-get": Load("get", 256, WARM_KEYS, 0.04),
     "spread-put": Load("put", 256, 1_000_000, 0.03),
 }
@@ -57,10 +62,14 @@ class Counts(NamedTuple):
     instructions: float
     allocations: float
     system_calls: float
+    context_switches: float
 
 
 # A count near zero can differ by this much through a few events in a whole run.
-RESOLUTION = Counts(50, 0.05, 0.02)
+RESOLUTION = Counts(50, 0.05, 0.02, 0.02)
+HEADER = "\t".join(["load", "process", *Counts._fields]) + "\n"
+# The width of a printed column.
+TAB = 19
 Table = dict[tuple[str, str], Counts]
 
 
@@ -68,16 +77,21 @@ def read_profile(path: Path, operations: int) -> Counts:
     totals: dict[str, str] = {}
     events: list[str] = []
     allocations, callee = 0, ""
+    switches: int | None = None
     for line in path.read_text(errors="replace").splitlines():
         if line.startswith("cfn="):
             callee = line[4:]
         elif line.startswith("calls=") and callee in ALLOCATORS:
             allocations += int(line[6:].split()[0])
+        elif line.startswith("desc:") and "context switches" in line:
+            switches = int(line.split()[-1])
         elif line.startswith("events:"):
             events = line.split()[1:]
         elif line.startswith("totals:"):
             totals = dict(zip(events, line.split()[1:], strict=False))
-    counts = int(totals["Ir"]), allocations, int(totals.get("sysCount", 0))
+    if switches is None:
+        raise Failure(f"{path} lacks the number of context switches")
+    counts = int(totals["Ir"]), allocations, int(totals.get("sysCount", 0)), switches
     return Counts(*(count / operations for count in counts))
 
 
@@ -218,14 +232,16 @@ class Callgrind:
 
 
 def read_recorded() -> Table:
-    rows = [line.split("\t") for line in RECORDED.read_text().splitlines()[1:]]
+    """Returns no counts if the file has other columns."""
+    header, *records = RECORDED.read_text().splitlines(keepends=True)
+    rows = [line.split("\t") for line in records if header == HEADER]
     return {(row[0], row[1]): Counts(*map(float, row[2:])) for row in rows}
 
 
 def lines(table: Table) -> str:
     return "".join(
-        f"{load}\t{role}\t{c.instructions:.0f}\t{c.allocations:.2f}\t{c.system_calls:.2f}\n"
-        for (load, role), c in table.items()
+        "\t".join([*key, f"{counts.instructions:.0f}", *(f"{n:.2f}" for n in counts[1:])]) + "\n"
+        for key, counts in table.items()
     )
 
 
@@ -251,7 +267,7 @@ def measure_all(names: list[str], is_spread: bool, arguments: argparse.Namespace
             nodes.start()
             for name in names:
                 measured = nodes.measure(name, arguments.profiles)
-                print(lines(measured).expandtabs(14), end="")
+                print(lines(measured).expandtabs(TAB), end="")
                 table |= measured
         finally:
             nodes.stop()
@@ -268,14 +284,13 @@ def main() -> None:
     arguments = parser.parse_args(sys.argv[2:])
     if unknown := set(arguments.loads) - set(LOADS):
         parser.error(f"unknown load {min(unknown)}: use {', '.join(LOADS)}")
-    header = "\t".join(["load", "process", *Counts._fields]) + "\n"
-    print(header.expandtabs(14), end="")
+    print(HEADER.expandtabs(TAB), end="")
     table: Table = {}
     for is_spread in False, True:
         if names := [n for n in arguments.loads or LOADS if (n in SPREAD_LOADS) == is_spread]:
             table |= measure_all(names, is_spread, arguments)
     if arguments.record:
-        RECORDED.write_text(header + lines(read_recorded() | table))
+        RECORDED.write_text(HEADER + lines(read_recorded() | table))
     elif not arguments.encrypted and (grown := growths(table, read_recorded())):
         sys.exit("\n".join([*grown, "Find the cause with --profiles, or accept it with --record."]))
 
