@@ -2,7 +2,8 @@
 
 A load generator takes ADDRESS WORKLOAD CALLS VALUE-SIZE KEYS SECONDS CONNECTIONS.
 It prints the line "connected", and later a line with the members of `tenon bench --json`.
-The workload `fill` puts every key.
+The workload `fill` puts every key. The generators of Benchmarks/pipeline-load also print the number
+of `operations`, and the last values of some keys as `written`.
 """
 
 import json
@@ -23,6 +24,9 @@ from loads import Load
 
 Figures = dict[str, Any]
 PATIENCE_SECONDS = 120
+# Servers are quiet if they use less than this share of a core for this time.
+QUIET_SHARE, QUIET_SECONDS = 0.15, 2
+QUIET_PATIENCE_SECONDS = 1_800
 
 
 class Failure(Exception):
@@ -46,7 +50,7 @@ def ask(port: int, request: str) -> str:
 
 
 class Store(ABC):
-    """A new cluster for one turn. Closing `cleanup` stops its processes."""
+    """A cluster for one turn, or for all turns of a large load. Closing `cleanup` stops it."""
 
     generator: str
     workloads: tuple[str, ...] = ("put", "get")
@@ -69,6 +73,10 @@ class Store(ABC):
     def supports(self, load: Load) -> bool:
         """Whether the store can run this load."""
         return load.workload in self.workloads and load.tablets == load.threads == 1
+
+    def obstacle(self, load: Load) -> str | None:
+        """Returns the reason why this machine cannot run a supported load, or None."""
+        return None
 
     def spawn(self, *command: object) -> None:
         """Starts a server."""
@@ -96,14 +104,27 @@ class Store(ABC):
         numbers = (load.calls, load.value_bytes, load.keys, seconds, load.connections)
         return [self.generator, self.address, load.workload, *map(str, numbers)]
 
-    def fill(self, load: Load) -> None:
+    def fill(self, load: Load, workload: str = "fill") -> None:
         """Puts every key of the load."""
-        run(*self.command(replace(load, workload="fill", calls=256, connections=1), 0))
+        run(*self.command(replace(load, workload=workload, calls=256, connections=1), 0))
+
+    def prepare(self, load: Load) -> None:
+        """Stores the data that the load needs, once for all turns on this store."""
+        if load.workload in self.workloads_on_filled_store:
+            self.fill(load)
+
+    def settle(self) -> None:
+        """Waits for the end of compactions and similar work, which would disturb the next turn."""
+        deadline = time.monotonic() + QUIET_PATIENCE_SECONDS
+        while time.monotonic() < deadline:
+            before = usage.processor_seconds(self.servers)
+            time.sleep(QUIET_SECONDS)
+            if usage.processor_seconds(self.servers) - before < QUIET_SHARE * QUIET_SECONDS:
+                return
+        raise Failure(f"the servers are still busy after {QUIET_PATIENCE_SECONDS} s without load")
 
     def measure(self, load: Load, seconds: int) -> Figures:
         """Runs the load, and returns the figures of the client and the servers."""
-        if load.workload in self.workloads_on_filled_store:
-            self.fill(load)
         with self._generating(load, seconds) as client:
             before = usage.processor_seconds(self.servers)
             figures: Figures = json.loads(self._next_line(client))

@@ -4,6 +4,13 @@ from statistics import median
 
 from store import Figures
 
+# The systems with three replicas, of which the fastest is the best peer.
+PEERS = ("valkey", "postgres", "etcd", "zookeeper")
+# The loads that only Tenon can run, and the load in which the peers do the same work.
+PEERS_LOAD = {"transfers-16-tablets": "transfers-256"}
+# For each load, the turns of each system.
+Results = dict[str, dict[str, list[Figures]]]
+
 
 def describe(turn: Figures) -> str:
     """Returns a line about one measurement."""
@@ -12,28 +19,66 @@ def describe(turn: Figures) -> str:
             f"p99 {latency['p99']} us, longest {latency['max']} us, errors {turn['errors']}, "
             f"processor time {_micros([turn], 'client', 'server'):.1f} us, "
             f"peak memory of a node {turn['serverPeakMiB']} MiB")
-    missed = turn["missedLeaders"]
-    return line if missed is None else f"{line}, missed leaders {missed}"
+    if turn["missedLeaders"] is not None:
+        line += f", missed leaders {turn['missedLeaders']}"
+    if turn["tablets"] is not None:
+        line += f", tablets {turn['tablets']}"
+    return line + (", with the current client" if turn["hasCurrentClient"] else "")
 
 
 def summarize(turns: list[Figures], systems: list[str]) -> None:
-    """Prints all medians, and then only the rates."""
-    loads: dict[str, dict[str, list[Figures]]] = {}
+    """Prints all medians, and then the ratios of the first system."""
+    loads: Results = {}
     for turn in turns:
         loads.setdefault(turn["load"], {}).setdefault(turn["system"], []).append(turn)
-    print("\nMedians. Client and servers: processor time per operation. MiB: the largest node.")
-    print(f"Ratios: the operations of {systems[0]} per second, and per processor second, "
-          "divided by those of the row.\n")
+    print("\nMedians. Client and servers: processor time per operation. MiB: the largest node.\n")
     _print_table([
         ["Load", "System", "Operations/s", "p50 ms", "p99 ms", "p99.9 ms", "Client µs",
-         "Servers µs", "MiB", "Errors", "Rate ratio", "Processor ratio"],
-        *([load, system, *_cells(own), *_ratios(results.get(systems[0]), own)]
+         "Servers µs", "MiB", "Errors"],
+        *([load, system, *_cells(own)]
           for load, results in loads.items() for system, own in results.items())])
-    print()
-    _print_table([
-        ["Operations/s", *systems],
-        *([load, *(f"{_rate(results[name]):,.0f}" if name in results else "" for name in systems)]
-          for load, results in loads.items())])
+    _print_rates(loads, systems)
+    for system in systems:
+        if system.startswith("previous"):
+            _print_change(loads, system.replace("previous", "tenon"), system)
+
+
+def _print_rates(loads: Results, systems: list[str]) -> None:
+    print(f"\nRatio: the rate of {systems[0]}, divided by that of the best peer "
+          "with three replicas.\n")
+    rows = [["Operations/s", *systems, "Best peer", "Ratio"]]
+    for load, results in loads.items():
+        rates = {system: _rate(own) for system, own in results.items()}
+        alike = loads.get(PEERS_LOAD.get(load, load), {})
+        rates |= {peer: _rate(alike[peer]) for peer in PEERS if peer in alike}
+        peers = [peer for peer in PEERS if peer in rates and peer != systems[0]]
+        best = max(peers, key=rates.__getitem__, default="")
+        ratio = f"{rates[systems[0]] / rates[best]:.2f}" if best and systems[0] in rates else ""
+        rows.append([load, *(f"{rates[name]:,.0f}" if name in rates else "" for name in systems),
+                     best, ratio])
+    _print_table(rows)
+
+
+def _print_change(loads: Results, current: str, previous: str) -> None:
+    rows = []
+    for load, results in loads.items():
+        if current in results and previous in results:
+            now, then = results[current], results[previous]
+            costs = [_micros(turns, "client", "server") for turns in (now, then)]
+            rows.append([
+                load, *(f"{cost:.1f}" for cost in costs), f"{costs[0] / costs[1]:.2f}",
+                f"{_micros(now, 'server') / _micros(then, 'server'):.2f}",
+                f"{_rate(now) / _rate(then):.2f}",
+                "current" if then[0]["hasCurrentClient"] else "its own"])
+    if not rows:
+        return
+    print(f"\nProcessor time of the nodes and the client per operation. "
+          f"Ratios: {current}, divided by {previous}.\n")
+    _print_table([["Load", f"{current} µs", f"{previous} µs", "Processor ratio", "Nodes only",
+                   "Rate ratio", f"Client of {previous}"], *rows])
+    if any(row[-1] == "current" for row in rows):
+        print("\nThe earlier program lacks some workloads, so the current client ran them against "
+              "the earlier nodes.\nThese ratios omit the changes of the client.")
 
 
 def _rate(turns: list[Figures]) -> float:
@@ -55,13 +100,6 @@ def _cells(turns: list[Figures]) -> list[str]:
         f"{median(turn['serverPeakMiB'] for turn in turns):.0f}",
         str(sum(turn["errors"] for turn in turns)),
     ]
-
-
-def _ratios(first: list[Figures] | None, own: list[Figures]) -> list[str]:
-    if first is None or first is own:
-        return ["", ""]
-    processor = _micros(own, "client", "server") / _micros(first, "client", "server")
-    return [f"{_rate(first) / _rate(own):.2f}", f"{processor:.2f}"]
 
 
 def _print_table(rows: list[list[str]]) -> None:

@@ -30,6 +30,12 @@ def memory_mib(server: int) -> int:
     return max(together, _kib(server, "status", "VmHWM:")) // 1024
 
 
+def available_bytes() -> int:
+    """Returns the memory that new processes can take."""
+    lines = Path("/proc/meminfo").read_text().splitlines()
+    return 1024 * sum(int(line.split()[1]) for line in lines if line.startswith("MemAvailable:"))
+
+
 def _kib(process: int, file: str, label: str) -> int:
     """Returns a size from a file in /proc, or 0 if the process has ended."""
     try:

@@ -1,7 +1,6 @@
-// Keeps calls in flight, with the keys and value sizes of `tenon bench`.
+// Keeps calls in flight, and measures them.
 // Benchmarks/comparison/store.py describes the arguments and the output.
 #include <poll.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -40,45 +39,14 @@ static double seconds_of(clockid_t clock) {
     return time.tv_sec + time.tv_nsec / 1e9;
 }
 
-// The finaliser of SplitMix64.
-static uint64_t permuted(uint64_t word) {
-    word = (word ^ (word >> 30)) * 0xBF58476D1CE4E5B9u;
-    word = (word ^ (word >> 27)) * 0x94D049BB133111EBu;
-    return word ^ (word >> 31);
-}
-
-static uint64_t draw(void) {
-    static uint64_t state;
-    return permuted(state += 0x9E3779B97F4A7C15u);
-}
-
-static void write_key(char *key, uint64_t place) {
-    uint64_t word = permuted(place);
-    for (int i = KEY_BYTES - 1; i >= 0; i--, word >>= 4) key[i] = "0123456789abcdef"[word & 15];
-}
-
-static void write_value(char *value) {
-    uint64_t word = 0;
-    for (int i = 0; i < value_bytes; i++, word >>= 8) {
-        if (i % 8 == 0) word = draw();
-        value[i] = '0' + (word & 63);
-    }
-}
-
 // Each connection has its own share of the keys, or PostgreSQL's batches could deadlock.
 static void start_batch(int number) {
-    static struct call call;
     struct connection *connection = &connections[number];
     long share = keys / connection_count, first = number * share;
     connection->sent_at[connection->sent++ % BATCHES_IN_FLIGHT_MAX] = seconds_of(CLOCK_MONOTONIC);
-    for (int i = 0; i < calls_per_batch; i++, calls_sent++) {
-        long place = draw() % share;
-        write_key(call.key, is_filling ? calls_sent % keys : first + place);
-        if (workload == PUT) write_value(call.value);
-        if (workload == TRANSFER)
-            write_key(call.second_key, first + (place + 1 + draw() % (share - 1)) % share);
-        add_call(connection->link, &call);
-    }
+    for (int i = 0; i < calls_per_batch; i++, calls_sent++)
+        add_call(connection->link,
+                 is_filling ? filling_call(calls_sent % keys) : random_call(first, share));
     send_batch(connection->link);
     batches_sent++;
 }
@@ -120,16 +88,30 @@ static double micros(double rank) { return 1e6 * latencies[(long)(rank * (batche
 static void report(double seconds, double processor_seconds) {
     qsort(latencies, batches_sent, sizeof *latencies, ascending);
     printf("{\"opsPerSecond\":%.1f,\"seconds\":%f,\"errors\":0,\"clientCpuSeconds\":%f,"
-           "\"latencyMicros\":{\"p50\":%.0f,\"p99\":%.0f,\"p999\":%.0f,\"max\":%.0f}}\n",
+           "\"latencyMicros\":{\"p50\":%.0f,\"p99\":%.0f,\"p999\":%.0f,\"max\":%.0f},"
+           "\"operations\":%ld,\"written\":",
            calls_sent / seconds, seconds, processor_seconds, micros(0.5), micros(0.99),
-           micros(0.999), micros(1));
+           micros(0.999), micros(1), calls_sent);
+    print_written();
+    puts("}");
+}
+
+static enum workload workload_named(const char *name) {
+    static const char *const names[] = {
+        [PUT] = "put", [INDEX] = "fill-index", [GET] = "get", [SCAN] = "scan",
+        [CONDITIONAL_PUT] = "conditional-put", [TRANSFER] = "transfer", [CLOSURE] = "closure",
+        [PAYMENT] = "payment", [JOB] = "job",
+    };
+    if (strcmp(name, "fill") == 0) return PUT;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (strcmp(name, names[i]) == 0) return i;
+    fail("the workload is unknown");
 }
 
 int main(int count, char **arguments) {
     if (count != 8) fail("expected ADDRESS WORKLOAD CALLS VALUE-SIZE KEYS SECONDS CONNECTIONS");
-    const char *name = arguments[2];
-    is_filling = strcmp(name, "fill") == 0;
-    workload = strcmp(name, "get") == 0 ? GET : strcmp(name, "transfer") == 0 ? TRANSFER : PUT;
+    workload = workload_named(arguments[2]);
+    is_filling = strncmp(arguments[2], "fill", 4) == 0;
     int calls = atoi(arguments[3]);
     value_bytes = atoi(arguments[4]);
     keys = atol(arguments[5]);
@@ -137,10 +119,15 @@ int main(int count, char **arguments) {
     if (connection_count < 1 || calls < connection_count || calls > CALLS_MAX || value_bytes < 1
         || value_bytes > VALUE_BYTES_MAX || keys < 2 * connection_count)
         fail("an argument is out of range");
+    if ((workload == CLOSURE && calls != connection_count)
+        || (workload == JOB && connection_count != 1))
+        fail("the workload needs another number of connections");
+    begin_calls(keys);
 
-    // With two batches of gets, the store answers one while this program prepares the other.
+    // With two batches of reads, the store answers one while this program prepares the other.
     // A commit blocks its connection, so a second batch of writes would only double the syncs.
-    int batches_in_flight = workload == GET && calls >= 2 * connection_count ? 2 : 1;
+    bool is_reading = workload == GET || workload == SCAN;
+    int batches_in_flight = is_reading && calls >= 2 * connection_count ? 2 : 1;
     calls_per_batch = calls / connection_count / batches_in_flight;
     for (int number = 0; number < connection_count; number++) {
         connections[number].link = open_link(arguments[1], &sockets[number].fd);
