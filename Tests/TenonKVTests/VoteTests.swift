@@ -55,6 +55,18 @@ extension Outcome {
         #expect(try tablet.value("a", at: version.previous) == nil)
     }
 
+    @Test func `each list of a vote may answer as much as a transaction on one tablet`() throws {
+        var configuration = StateMachine.Configuration()
+        configuration.answerBytesMax = 100
+        let tablet = try TabletHarness(configuration: configuration)
+        try tablet.apply(.put("a", Bytes([UInt8](repeating: 1, count: 60))))
+        let get = Operation.get(key: "a")
+        #expect(try tablet.prepare(1, get, else: [get]).decision != nil)
+        let refusal = Outcome.refused(reason: "the transaction's answers are over 100 B")
+        #expect(try tablet.prepare(2, get, get) == refusal)
+        #expect(try tablet.prepare(3, get, else: [get, get]) == refusal)
+    }
+
     @Test func `locks hold off writers, and a written key also holds off readers`() throws {
         let tablet = try TabletHarness()
         try tablet.prepare(1, if: [KeyCondition(key: "r", condition: .absent)], .put("w", "1"))

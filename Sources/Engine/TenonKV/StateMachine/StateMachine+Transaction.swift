@@ -74,6 +74,15 @@ extension StateMachine {
         return .refused(reason: "the transaction's answers are over \(bytesMax) B")
     }
 
+    /// Returns the refusal of a vote whose answers to both lists are too large; nil if they fit.
+    ///
+    /// Only one list runs. So from cluster version 7 on, each list has the bound of a transaction
+    /// on one tablet, as long as one frame holds both (Rule D5).
+    func refusal(ofAnswers bytes: Int, inElse elseBytes: Int, _ run: EntryRun) -> Outcome? {
+        let countsEachList = logic >= .safeDefaults && bytes <= Configuration.frameAnswerBytesMax
+        return refusal(ofAnswers: countsEachList ? max(bytes - elseBytes, elseBytes) : bytes, run)
+    }
+
     /// Returns the refusal of a transaction with an append whose key could lie outside the tablet.
     /// Only an operator's split puts a border among the future keys of a sequence.
     func refusal(ofAppendsIn transaction: Transaction, at version: Timestamp) -> Outcome? {

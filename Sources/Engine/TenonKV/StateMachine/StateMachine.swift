@@ -35,6 +35,8 @@ package final class StateMachine {
         /// The largest size of the values in one answer to a transaction or a `getMany`, in bytes.
         /// Leaves space for headers within ``Limits/frameBytesMax``. 64 B to 15 MiB.
         package var answerBytesMax = 8 << 20
+        /// The size of values that a frame holds beside its headers, in bytes.
+        static let frameAnswerBytesMax = Limits.frameBytesMax - (1 << 20)
 
         package init() {}
 
@@ -56,7 +58,7 @@ package final class StateMachine {
             try check("sessionsMax", sessionsMax, 16...10_000_000)
             try check("sessionBytesMax", sessionBytesMax, 64 << 10...4 << 30)
             try check("entryAnswerBytesMax", entryAnswerBytesMax, 1 << 10...1 << 30)
-            try check("answerBytesMax", answerBytesMax, 64...Limits.frameBytesMax - (1 << 20))
+            try check("answerBytesMax", answerBytesMax, 64...Self.frameAnswerBytesMax)
         }
 
         private func check(

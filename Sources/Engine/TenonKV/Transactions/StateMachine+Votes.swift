@@ -52,7 +52,7 @@ extension StateMachine {
         let otherwise = plan(part.else, at: version, run)
         var answers = then?.answers ?? PlannedAnswers()
         answers.append(contentsOf: otherwise.answers)
-        if let refusal = refusal(ofAnswers: answers.bytes, run)
+        if let refusal = refusal(ofAnswers: answers.bytes, inElse: otherwise.answers.bytes, run)
             ?? refusal(ofAppendsIn: part, at: version)
         {
             events.append(.declined(header))
