@@ -408,7 +408,8 @@ let tests: [Target] = [
     .testTarget(
         name: "TenonMemoryTests",
         dependencies: [
-            "TenonMemory", "TenonClient", "TenonSimulator", "TenonWire", "TenonCore", .nioCore,
+            "TenonMemory", "TenonClient", "TenonDispatch", "TenonSimulator", "TenonWire",
+            "TenonCore", .nioCore,
         ]),
     .testTarget(
         name: "TenonOperationsTests",

@@ -86,14 +86,8 @@ final class Driver {
       case "put" -> "" + keys.put(key, data(command, "value"), condition(command), lifetime);
       case "delete" -> keys.delete(key, condition(command));
       case "add" -> keys.add(key, command.number("amount"), min(command), max(command), lifetime, !command.has("keep"));
-      case "deleteRange" -> {
-        keys.deleteRange(range(command));
-        yield null;
-      }
-      case "deleteAll" -> {
-        keys.deleteRange(Range.ALL, true);
-        yield null;
-      }
+      case "deleteRange" -> keys.deleteRange(range(command));
+      case "deleteAll" -> keys.deleteRange(Range.ALL, true);
       case "page" -> {
         Page page = keys.page(range(command), limit(command), command.text("after"), command.is("reverse"));
         yield new Json().with("values", shown(page.items())).with("next", page.next());

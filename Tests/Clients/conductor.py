@@ -107,7 +107,7 @@ class Performance:
         self._repair = contextlib.ExitStack()
 
     def play(self, scenario: Scenario) -> None:
-        if self._other.ask("deleteAll") is not None:
+        if self._other.ask("deleteAll") is not True:
             raise Failure("the keyspace was not emptied")
         with self._repair:
             for line in scenario.lines:

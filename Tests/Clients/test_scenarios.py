@@ -61,7 +61,7 @@ class Scenarios(DriverTest):
         drivers = [self.start(name) for name in LIBRARIES]
         for driver in drivers:
             driver.connect(self.cluster, lose_one_in=20)
-        self.assertIsNone(drivers[0].ask("deleteAll"))
+        self.assertIs(drivers[0].ask("deleteAll"), True)
         for account in accounts:
             self.cluster.tenon("put", account, 100)
         moved, is_over = dict.fromkeys(LIBRARIES, 0), threading.Event()

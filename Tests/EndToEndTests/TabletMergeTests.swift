@@ -42,8 +42,7 @@ struct TabletMergeTests {
                 let event = try await watch.next()
                 #expect(event?.version == result.version)
                 let changes: [Change] = [
-                    .deleteRange(from: "b", to: "x"), .put(key: "n", value: "2"),
-                    .deleteRange(from: "x", to: "z"),
+                    .deleteRange(from: "b", to: "z"), .put(key: "n", value: "2"),
                 ]
                 #expect(event?.changes == changes)
                 #expect(try await watch.next()?.version == last)

@@ -423,7 +423,7 @@ extension TenonClient.Configuration {
         }
     }
 
-    @Test func `A range over tablets is deleted in parts`() async throws {
+    @Test func `Below cluster version 7, a range over tablets is deleted in parts`() async throws {
         try await withCluster(border: "m") { _, tenon in
             let keys = tenon.keyspace("default")
             for name: Bytes in ["a", "b", "m", "z"] { try await keys.put(name, name) }

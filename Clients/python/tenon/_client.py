@@ -65,15 +65,17 @@ class Keyspace(Reader):
         request = addition_json(key, amount, (minimum, maximum), expires_in, keep_expiry)
         return int(self._write(request)["value"])
 
-    def delete_range(self, keys: Range, *, open_ended: bool = False) -> None:
-        """Deletes all keys of a range. Each tablet deletes its part at an instant of its own.
+    def delete_range(self, keys: Range, *, open_ended: bool = False) -> bool:
+        """Deletes all keys of a range, and returns whether the deletion was atomic.
 
+        A range over more than 32 tablets is deleted tablet by tablet.
         A range without a start or an end, such as that of an empty prefix, needs `open_ended`.
         """
         is_open = not keys.start or keys.end is None
         if is_open and not open_ended:
             raise Invalid("the range has no start or no end: to delete all these keys, pass open_ended=True")
-        self._calls.run({"op": "deleteRange"} | range_json(keys) | ({"all": True} if is_open else {}), is_write=True)
+        request = {"op": "deleteRange"} | range_json(keys) | ({"all": True} if is_open else {})
+        return "points" not in self._calls.run(request, is_write=True)
 
     def transaction(self, work: Callable[[Transaction], Result]) -> Result:
         """Runs a function whose reads and writes take effect at one instant. Returns its result.

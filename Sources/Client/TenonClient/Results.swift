@@ -59,10 +59,14 @@ public struct DeleteResult: Hashable, Sendable {
     public init(found: Bool, at: Point) { (self.found, self.at) = (found, at) }
 }
 
-/// The result of the deletion of a range, which is one atomic write for each tablet.
+/// The result of the deletion of a range.
 public struct RangeDeletion: Hashable, Sendable {
-    /// The tablets and the versions of the deletions, in the order of keys.
+    /// The point of each atomic write that has deleted a part of the range, in the order of keys.
     public let points: [Point]
+
+    /// Whether one write has deleted the whole range. False if the range had more tablets than a
+    /// transaction can span, or if the cluster version is below 7 and the range had several.
+    public var isAtomic: Bool { points.count == 1 }
 
     /// The point with the highest version.
     public var at: Point

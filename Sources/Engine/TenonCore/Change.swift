@@ -44,6 +44,8 @@ package struct ChangeBatch: Hashable, Sendable {
     package var through: Timestamp
     /// Whether the batch ends early, because it is full.
     package var isCut = false
+    /// The tablets that share the transactions of the batch; nil unless the request asks for them.
+    package var partners: BatchPartners?
 
     package init(changes: [VersionedChange] = [], through: Timestamp) {
         self.changes = changes
@@ -64,10 +66,12 @@ package struct ChangeBatch: Hashable, Sendable {
         isCut = true
     }
 
-    /// Layout: through 8 · cut 1 · count 4 · (version 8 · kind 1 · key · value or end)…
+    /// Layout: through 8 · flags 1 · partners if flagged · count 4 · (version 8 · kind 1 · key ·
+    /// value or end)… The flag 1 marks a cut batch, and the flag 2 the partners.
     package func encode(to writer: inout ByteWriter) {
         writer.identifier(through)
-        writer.flag(isCut)
+        writer.uint8((isCut ? 1 : 0) | (partners == nil ? 0 : 2))
+        partners?.encode(to: &writer)
         writer.uint32(UInt32(changes.count))
         for item in changes {
             writer.identifier(item.version)
@@ -85,7 +89,10 @@ package struct ChangeBatch: Hashable, Sendable {
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
         through = try reader.identifier(Timestamp.self)
-        isCut = try reader.flag("cut")
+        let flags = try reader.uint8()
+        guard flags < 4 else { throw .unknownKind(field: "flags of changes", value: UInt64(flags)) }
+        isCut = flags & 1 != 0
+        partners = flags & 2 == 0 ? nil : try BatchPartners(from: &reader)
         changes = []
         for _ in 0..<(try reader.count("changes", itemBytes: 13)) {
             let version = try reader.identifier(Timestamp.self)

@@ -65,6 +65,9 @@
             case .copyRemovedEarly, .foundersNotSaved, .missingVoterNotTold: true
             case .liftEndsEarly, .liftRepeated, .lateTargetChangesRule, .unseenVoterIgnored: true
             case .watchWaitsBeyondRetention: true
+            case .watchIgnoresPartners, .watchIgnoresMovedKeys, .watchStartsInsideCommit,
+                .rangeDeletedInParts:
+                true
             case .freeSpaceTrusted: true
             case .objectionConcealed, .epochFenceOff: true
             case .firstWelcomeTrusted, .endedEpochKept: true

@@ -361,6 +361,14 @@ package enum PlantedFault: Sendable {
     case watchPassesSnapshot
     /// A watch lists the keys of one version in the order of their writes (Rule S11).
     case watchKeepsWriteOrder
+    /// A watch reports a change before the partners of its tablet have sent theirs (Rule D5).
+    case watchIgnoresPartners
+    /// A watch does not wait for the changes that a tablet has got by a split or a merge (Rule D5).
+    case watchIgnoresMovedKeys
+    /// A watch begins in each tablet at the version of an unconfirmed read (Rule D5).
+    case watchStartsInsideCommit
+    /// A client deletes a range tablet by tablet, although a transaction could span it (Rule D5).
+    case rangeDeletedInParts
     /// An expiry deletes a newer value of its key (Rule S12).
     case expiryIgnoresVersion
     /// An expiry deletes a key that an open transaction has locked (Rule S12).

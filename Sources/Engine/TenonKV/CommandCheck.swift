@@ -66,8 +66,7 @@ extension StateMachine {
     /// refuse costs no log entry. Copies no bytes.
     ///
     /// - Parameter bounds: the tablet's key range. All keys of the command must lie inside, and
-    ///   each deleteRange completely. To delete a range over several tablets, a client sends each
-    ///   tablet its part.
+    ///   each deleteRange completely. A client cuts a wider range at the borders of tablets.
     /// - Throws: ``CommandRefusal`` with the reason.
     /// - Complexity: O(1), or O(operations) for a transaction. Values are not read.
     package static func validate(

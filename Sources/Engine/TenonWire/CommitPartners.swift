@@ -1,6 +1,6 @@
 package import TenonCore
 
-/// For each other tablet, the newest commit that a replica shares with it (Rule S16).
+/// For each other tablet, the newest commit that a replica shares with it (Rules S16, D5).
 ///
 /// A stale read that includes such a commit must read the other tablet at least at that version.
 /// All other tablets may be older, so an idle tablet holds no stale read back.
@@ -13,7 +13,7 @@ package struct CommitPartners: Hashable, Sendable {
     }
 
     /// The largest number of partners. Beyond it, the list begins again.
-    private static let countMax = 256
+    private static let countMax = BatchPartners.countMax - 1
 
     /// The version up to which the replica may share a commit with any tablet.
     package private(set) var unknownThrough: Timestamp
@@ -37,6 +37,24 @@ package struct CommitPartners: Hashable, Sendable {
             unknownThrough = known.reduce(max(unknownThrough, version)) { max($0, $1.version) }
             known = []
         }
+    }
+
+    /// Returns the tablets that may share the changes of a batch, each with the last such version.
+    ///
+    /// - Parameter own: the tablet that sends the batch.
+    package func sharing(_ batch: ChangeBatch, of own: Participant, keysHeldSince: Timestamp)
+        -> BatchPartners
+    {
+        var partners = BatchPartners(keysHeldSince: keysHeldSince, unknownThrough: .zero, known: [])
+        guard let first = batch.changes.first?.version, let last = batch.changes.last?.version
+        else { return partners }
+        if unknownThrough >= first { partners.unknownThrough = min(unknownThrough, last) }
+        partners.known.append(.init(own, version: last))
+        for partner in known where partner.version >= first {
+            let participant = Participant(tablet: partner.tablet, generation: partner.generation)
+            partners.known.append(.init(participant, version: min(partner.version, last)))
+        }
+        return partners
     }
 }
 

@@ -134,6 +134,7 @@ extension RequestBody {
     package var clusterVersion: ClusterVersion {
         switch self {
         case .cut: .safeDefaults
+        case .watch(let watch): watch.asksForPartners ? .safeDefaults : .first
         case .direct(.backup(.begin(let record))), .direct(.backup(.progress(let record))):
             record.check == nil ? .first : .safeDefaults
         default: .first

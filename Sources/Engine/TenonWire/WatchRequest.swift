@@ -15,6 +15,8 @@ package struct WatchRequest: Hashable, Sendable {
     package var after: Timestamp?
     /// Whether the replica waits if it has no change to report.
     package var mayWait = true
+    /// Whether the answer names the tablets that share its transactions (Rule D5).
+    package var asksForPartners = false
     /// A version that the tablet must reach before it answers (Rule S8); nil for none.
     package var reaching: Timestamp?
     /// The greatest age of a replica that may accept the request.
@@ -26,12 +28,13 @@ package struct WatchRequest: Hashable, Sendable {
         self.after = after
     }
 
-    /// Layout: from · (flag 1, to) · (flag 1, after 8) · waits 1 · (flag 1, reaching 8) · staleness.
+    /// Layout: from · (flag 1, to) · (flag 1, after 8) · flags 1 · (flag 1, reaching 8) ·
+    /// staleness. The flag 1 allows a wait, and the flag 2 asks for the partners.
     func encode(to writer: inout ByteWriter) {
         writer.lengthPrefixed(from)
         writer.optional(to)
         writer.optional(after)
-        writer.flag(mayWait)
+        writer.uint8((mayWait ? 1 : 0) | (asksForPartners ? 2 : 0))
         writer.optional(reaching)
         staleness.encode(to: &writer)
     }
@@ -40,7 +43,10 @@ package struct WatchRequest: Hashable, Sendable {
         from = try reader.key()
         to = try reader.flag("to") ? reader.rangeBound() : nil
         after = try reader.optionalTimestamp()
-        mayWait = try reader.flag("waits")
+        let flags = try reader.uint8()
+        guard flags < 4 else { throw .unknownKind(field: "watch flags", value: UInt64(flags)) }
+        mayWait = flags & 1 != 0
+        asksForPartners = flags & 2 != 0
         reaching = try reader.optionalTimestamp()
         staleness = try Staleness(from: &reader)
     }

@@ -79,11 +79,11 @@ package enum AnswerJSON {
             at: deleted.at)
     }
 
-    /// The answer to a deleteRange. If the range touched several tablets, `points` lists the point
-    /// of each tablet.
+    /// The answer to a deleteRange. If the deletion was not atomic, `points` lists the point of
+    /// each part.
     package static func deletedRange(_ deleted: RangeDeletion) -> JSON {
         var members = [JSON.Member("version", .version(deleted.version))]
-        if deleted.points.count > 1 {
+        if !deleted.isAtomic {
             members.append(.init("points", .array(deleted.points.map(point))))
         }
         return ok(members, at: deleted.at)

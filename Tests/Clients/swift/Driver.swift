@@ -79,8 +79,7 @@ struct Driver {
             let key = try TupleKey(bytes: Base64.decode(command.text("base64") ?? "") ?? Bytes())
             return .bool(key.parts == command.json["key"].flatMap { TupleKey(json: $0) }?.parts)
         case "deleteAll":
-            _ = try await keys.deleteRange(from: Bytes(), to: nil)
-            return .null
+            return .bool(try await keys.deleteRange(from: Bytes(), to: nil).isAtomic)
         case "lost": return .integer(proxies.map(\.dropped).reduce(0, +))
         case "transfers": return .integer(try await transfers(command))
         case "transaction", "once", "snapshot", "watch", "lock": return try await open(command)
@@ -90,8 +89,7 @@ struct Driver {
 
     private func write(_ command: Command) async throws -> JSON {
         if command.op == "deleteRange" {
-            _ = try await keys.deleteRange(prefix: command.bytes("prefix"))
-            return .null
+            return .bool(try await keys.deleteRange(prefix: command.bytes("prefix")).isAtomic)
         }
         let (key, condition) = (try command.bytes("key"), try command.condition())
         switch (command.op, command.duration("expiresInMs"), lock) {

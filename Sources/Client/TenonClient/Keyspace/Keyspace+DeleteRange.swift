@@ -1,15 +1,14 @@
 package import TenonCore
-internal import TenonDispatch
-internal import TenonWire
 
 /// Deletions of ranges.
 extension Keyspace {
     /// Deletes all keys from `from` up to `to`, which is not included.
     ///
-    /// The deletion is atomic within each tablet. After an error, some tablets may be done already;
-    /// you can repeat the call.
+    /// The deletion is atomic if the range lies in at most 32 tablets. A wider range is deleted
+    /// tablet by tablet, which ``RangeDeletion/isAtomic`` shows. After an error with an unknown
+    /// outcome, some of these tablets may be done already; you can repeat the call.
     ///
-    /// - Throws: The same errors as ``put(_:_:if:timeout:)``.
+    /// - Throws: The same errors as ``transaction(if:then:else:timeout:)``.
     @discardableResult
     public func deleteRange(
         from: some BytesConvertible, to: some BytesConvertible, timeout: Duration? = nil
@@ -52,38 +51,10 @@ extension Keyspace {
         from: Bytes, to: Bytes?, timeout: Duration? = nil
     ) async throws(TenonError) -> RangeDeletion {
         try Keyspace.check(from: from, to: to)
-        let deadline = client.deadline(after: timeout)
-        var points: [Point] = []
-        var rest: Bytes? = from
-        while let position = rest {
-            do throws(TenonError) {
-                let tablets = try await tablets(deadline)
-                guard let tablet = tablets.first(where: { $0.overlaps(from: position, to: to) })
-                else { break }
-                points.append(try await deletePart(of: tablet, from: position, to: to, deadline))
-                rest = tablet.upper.flatMap { upper in
-                    to.map { upper < $0 } ?? true ? upper : nil
-                }
-            } catch {
-                // The tablet was split before it deleted anything: send the deletion to the new
-                // tablets.
-                if error.kind == .moved, error.outcome == .notApplied { continue }
-                throw points.isEmpty ? error.settled : error.afterAPart
-            }
-        }
-        guard let last = points.max(by: { $0.version < $1.version }) else { throw noTablet }
-        return RangeDeletion(points: points, at: last)
-    }
-
-    private func deletePart(
-        of tablet: TabletDescriptor, from: Bytes, to: Bytes?, _ deadline: Instant
-    ) async throws(TenonError) -> Point {
-        let part = tablet.part(from: from, to: to)
-        let (outcome, point) = try await commit(
-            .deleteRange(from: part.from, to: part.to), .part(tablet.id, tablet.generation),
-            deadline)
-        guard case .written(let version) = outcome else { throw outcome.unexpectedAnswer }
-        return Point(tablet: point.tablet, version: version)
+        return try await RangeDeleter(
+            keyspace: self, keys: KeyInterval(lower: from, upper: to),
+            deadline: client.deadline(after: timeout)
+        ).run()
     }
 }
 

@@ -23,8 +23,8 @@ extension Keyspace {
     ///   - prefix: The prefix of the keys.
     ///   - position: The position of an earlier event. For nil, the watch reports all changes that
     ///     begin after this call has returned.
-    ///   - inOrder: Whether the events of all tablets come in the order of versions, each
-    ///     transaction as one event. Otherwise, this holds only within each tablet.
+    ///   - inOrder: Whether the events of all tablets come in the order of versions.
+    ///     Otherwise, this holds for the events of each key. A transaction is always one event.
     ///   - timeout: The longest time for the start; nil means ``TenonClient/Configuration/timeout``.
     /// - Throws: ``TenonError/Kind/invalid`` if the position belongs to other keys,
     ///   ``TenonError/Kind/historyGone`` if it belongs to another cluster or to a dropped keyspace,
@@ -68,9 +68,8 @@ extension Keyspace {
         of range: ScanRange, after position: WatchPosition?, inOrder: Bool, _ deadline: Instant
     ) async throws(TenonError) -> [WatchPosition.Part] {
         guard let position else {
-            let parts = try await present(of: range, at: nil, deadline)
-            guard inOrder, parts.count > 1 else { return parts }
-            return try await present(of: range, at: parts.map(\.version).max(), deadline)
+            return try await WatchStart(keyspace: self, range: range, deadline: deadline)
+                .find(atOneVersion: inOrder)
         }
         guard let parts = position.clipped(from: range.from, to: range.to)?.parts else {
             throw TenonError(.invalid, .notApplied, "the position belongs to a watch of other keys")
@@ -89,34 +88,6 @@ extension Keyspace {
         return (
             scan(prefix: prefix, at: changes.start.parts.first?.version, timeout: timeout), changes
         )
-    }
-
-    /// Reads each tablet of a range, and returns the versions of the reads. All later writes of a
-    /// tablet get higher versions.
-    private func present(of range: ScanRange, at version: Version?, _ deadline: Instant)
-        async throws(TenonError) -> [WatchPosition.Part]
-    {
-        try await following { () async throws(TenonError) in
-            var parts: [WatchPosition.Part] = []
-            for tablet in try await tablets(deadline)
-            where tablet.overlaps(from: range.from, to: range.to) {
-                let (from, to) = tablet.part(from: range.from, to: range.to)
-                var scan = ScanRequest(from: from, to: to, limit: 1, at: version)
-                // No further page follows.
-                scan.holdsHistory = false
-                let question: RequestBody =
-                    range.isSingleKey ? .get(key: from, at: version) : .scan(scan)
-                switch try await perform(
-                    .ask(question), .part(tablet.id, tablet.generation), deadline: deadline)
-                {
-                case .value(_, let point), .page(_, _, let point):
-                    parts.append(WatchPosition.Part(from: from, to: to, version: point.version))
-                case let other: throw other.unexpectedAnswer
-                }
-            }
-            guard !parts.isEmpty else { throw noTablet }
-            return parts
-        }
     }
 
     /// Throws unless the cluster is still in the epoch of a watch (Rule C10).
@@ -194,5 +165,5 @@ extension PastValue {
 }
 
 extension ScanRange {
-    fileprivate var isSingleKey: Bool { to == from.successor }
+    var isSingleKey: Bool { to == from.successor }
 }

@@ -2,12 +2,11 @@ public import TenonCore
 internal import TenonDispatch
 internal import TenonWire
 
-/// The changes of one version, which have taken effect together.
+/// The changes of one version. An event has all watched changes of its transactions.
 public struct WatchEvent: Hashable, Sendable {
     /// The version of the changes.
     public let version: Version
-    /// The changes, in the order of their keys. Deletions of ranges come before the other changes
-    /// of their tablet.
+    /// The changes: first the deleted ranges, then the other changes in the order of their keys.
     public let changes: [Change]
     /// The position after this event.
     public let position: WatchPosition
@@ -145,9 +144,9 @@ public struct Watch: AsyncSequence, Sendable {
             if progress.needsTablets {
                 let lineage = try await keyspace.lineage(
                     continuing: origin, of: "the watch", keyspace.client.deadline(after: nil))
-                progress.divide(among: lineage.tablets)
-                keyspace.context?.claim?.releaseAll()
+                if progress.divide(among: lineage.tablets) { keyspace.context?.claim?.releaseAll() }
             }
+            progress.logic = keyspace.client.loop.directory?.logic.inForce ?? progress.logic
             for (poll, tablet, request) in progress.nextPolls() { send(request, poll, tablet) }
             guard let reply = await replies.next(isolation: #isolation) else { throw .cancellation }
             try take(reply)

@@ -7,7 +7,13 @@ package import TenonWire
 /// A lane asks for more only when the caller has taken its changes. So a slow caller needs little
 /// memory, and delays no other watch.
 ///
+/// A version is reported only when no lane can still receive a part of its transactions (Rule D5).
+/// Each answer names the partners of its changes, and only the lanes of these partners must catch
+/// up. After a split or a merge, keys can have parts that name another tablet. So each lane must
+/// also catch up once, to a version since which its tablet has had the keys.
+///
 /// - Invariant: Each change is reported once, and the changes of a lane in the order of versions.
+/// - Invariant: ``position`` lies before all parts of a transaction, or behind all of them.
 package struct WatchProgress: Sendable {
     /// A range of keys, and the version up to which its changes were reported.
     package struct Part: Hashable, Sendable {
@@ -30,8 +36,8 @@ package struct WatchProgress: Sendable {
     /// A request for a lane. A lane has at most one request of each kind under way.
     package struct Poll: Hashable, Sendable {
         let lane: Int
-        /// Whether the request moves the tablet's clock, instead of waiting for a change.
-        let isReaching: Bool
+        /// Whether the request waits for a change, instead of getting an answer at once.
+        let mayWait: Bool
     }
 
     private struct Lane {
@@ -41,6 +47,10 @@ package struct WatchProgress: Sendable {
         /// The tablet of the keys; nil until ``divide(among:)``.
         var tablet: Participant?
         var changes: ArraySlice<VersionedChange> = []
+        /// The version up to which the keys may have parts of the transactions in other lanes.
+        var sharedThrough = Timestamp.zero
+        /// Whether the tablet has not yet told since when it has had the keys.
+        var isNew = true
 
         /// Whether `next` has the following keys of the same tablet, as after a merge.
         func isContinued(by next: Lane) -> Bool {
@@ -52,6 +62,11 @@ package struct WatchProgress: Sendable {
     private var underWay: Set<Poll> = []
     private var nextNumber: Int
     private let isInOrder: Bool
+    private var tablets = TabletRanges([])
+    /// Whether an answer has named a partner that ``tablets`` lack.
+    private var hasUnknownPartner = false
+    /// The cluster version in force. Nodes name partners from version 7 on (Rule U1).
+    package var logic = ClusterVersion.oldestLive
 
     package init(_ start: [Part], isInOrder: Bool) {
         lanes = start.enumerated().map { Lane(number: $0, part: $1) }
@@ -68,23 +83,48 @@ package struct WatchProgress: Sendable {
         }
     }
 
-    /// Whether a lane needs ``divide(among:)`` before it can ask.
-    package var needsTablets: Bool { lanes.contains { $0.tablet == nil && $0.changes.isEmpty } }
+    /// Whether the caller must call ``divide(among:)`` before the next requests.
+    package var needsTablets: Bool {
+        hasUnknownPartner || lanes.contains { $0.tablet == nil && $0.changes.isEmpty }
+    }
 
-    /// Gives each lane without a tablet its tablet. A lane over several tablets becomes several.
-    package mutating func divide(among tablets: [TabletDescriptor]) {
+    /// Gives each lane its present tablet. A lane over several tablets becomes several, as soon as
+    /// the caller has taken its changes.
+    ///
+    /// - Returns: whether a lane was replaced.
+    @discardableResult
+    package mutating func divide(among present: [TabletDescriptor]) -> Bool {
+        let numberBefore = nextNumber
+        tablets = TabletRanges(present)
+        hasUnknownPartner = false
+        for place in lanes.indices where lanes[place].tablet.map(tablets.isCurrent) == false {
+            lanes[place].tablet = nil
+        }
         lanes = lanes.flatMap { lane -> [Lane] in
             guard lane.tablet == nil, lane.changes.isEmpty else { return [lane] }
-            return tablets.compactMap { tablet in
+            return present.compactMap { tablet in
                 guard let part = lane.part.clipped(from: tablet.lower, to: tablet.upper) else {
                     return nil
                 }
                 nextNumber += 1
                 return Lane(
                     number: nextNumber, part: part,
-                    tablet: Participant(tablet: tablet.id, generation: tablet.generation))
+                    tablet: Participant(tablet: tablet.id, generation: tablet.generation),
+                    sharedThrough: lane.sharedThrough)
             }
         }
+        return nextNumber > numberBefore
+    }
+
+    /// Whether the lanes wait for their partners. A watch in order waits for all lanes instead.
+    private var followsPartners: Bool { !isInOrder && lanes.count > 1 && logic >= .safeDefaults }
+
+    /// Returns the version that a lane must reach before other lanes may report up to there.
+    private func debt(of lane: Lane) -> Timestamp {
+        if isInOrder { return .newest }
+        guard followsPartners else { return .zero }
+        let mayHaveMoved = lane.isNew || lane.tablet == nil
+        return mayHaveMoved && !isPlanted(.watchIgnoresMovedKeys) ? .newest : lane.sharedThrough
     }
 
     /// Returns the version at which a lane will join the other lanes of its tablet: the highest of
@@ -106,29 +146,40 @@ package struct WatchProgress: Sendable {
             var part = lane.part
             part.to = next.part.to
             nextNumber += 1
-            lanes[place] = Lane(number: nextNumber, part: part, tablet: lane.tablet)
+            lanes[place] = Lane(
+                number: nextNumber, part: part, tablet: lane.tablet,
+                sharedThrough: max(lane.sharedThrough, next.sharedThrough))
             lanes.remove(at: place + 1)
         }
     }
 
     /// Returns the requests to send now.
     ///
-    /// For one order over tablets, an idle tablet must promise that it has no older change. Its
-    /// request makes the tablet reach the newest version that waits here (Rule S8).
+    /// A lane that holds back the changes of others asks its tablet to reach their version (Rule
+    /// S8). A partner reaches this version by its own commit. For any other tablet, the request can
+    /// cost a log entry.
     package mutating func nextPolls() -> [(poll: Poll, tablet: Participant, request: WatchRequest)]
     {
         joinLanes()
-        let waiting = isInOrder ? lanes.compactMap(\.changes.last?.version).max() : nil
+        let waiting = lanes.lazy.compactMap(\.changes.last?.version).max() ?? .zero
         var polls: [(Poll, Participant, WatchRequest)] = []
         for (place, lane) in lanes.enumerated() where lane.changes.isEmpty {
             let meeting = meetingVersion(at: place)
             guard let tablet = lane.tablet, meeting != lane.part.version else { continue }
             var request = WatchRequest(
                 from: lane.part.from, to: lane.part.to, after: lane.part.version)
-            if let goal = meeting ?? waiting, goal > lane.part.version {
-                (request.reaching, request.mayWait, request.staleness) = (goal, false, .none)
+            request.asksForPartners = followsPartners
+            let goal = meeting ?? min(waiting, debt(of: lane))
+            if followsPartners, lane.isNew, meeting == nil {
+                // Any replica can tell since when the tablet has had the keys.
+                request.mayWait = false
+                request.staleness = .any
+            } else if goal > lane.part.version {
+                request.reaching = goal
+                request.mayWait = false
+                request.staleness = .none
             }
-            let poll = Poll(lane: lane.number, isReaching: request.reaching != nil)
+            let poll = Poll(lane: lane.number, mayWait: request.mayWait)
             if underWay.insert(poll).inserted { polls.append((poll, tablet, request)) }
         }
         return polls
@@ -142,6 +193,33 @@ package struct WatchProgress: Sendable {
         lanes[place].changes +=
             batch.changes.drop { $0.version <= known }.prefix { $0.version <= limit }
         lanes[place].part.version = max(known, min(batch.through, limit))
+        guard let partners = batch.partners else { return }
+        if exchange(&lanes[place].isNew, with: false), !isPlanted(.watchIgnoresMovedKeys) {
+            lanes[place].sharedThrough = max(lanes[place].sharedThrough, partners.keysHeldSince)
+        }
+        if !isPlanted(.watchIgnoresPartners) { expect(partners) }
+    }
+
+    /// Lets the lanes of the partners owe their parts. An unknown partner can have any keys.
+    private mutating func expect(_ partners: BatchPartners) {
+        var unknownThrough = partners.unknownThrough
+        for partner in partners.known {
+            if let keys = tablets.keys(of: partner.participant) {
+                expectParts(in: keys, through: partner.version)
+            } else {
+                unknownThrough = max(unknownThrough, partner.version)
+                hasUnknownPartner = true
+            }
+        }
+        if unknownThrough > .zero { expectParts(in: .everything, through: unknownThrough) }
+    }
+
+    private mutating func expectParts(in keys: KeyInterval, through version: Timestamp) {
+        let first = lanes.firstPlace { lane in lane.part.to.map { $0 > keys.lower } ?? true }
+        let end = lanes.firstPlace { lane in keys.upper.map { lane.part.from >= $0 } ?? false }
+        for place in first..<max(first, end) {
+            lanes[place].sharedThrough = max(lanes[place].sharedThrough, version)
+        }
     }
 
     /// Notes that a request got no answer. If the tablet was split, the lane is divided again.
@@ -158,29 +236,17 @@ package struct WatchProgress: Sendable {
 
     /// Removes and returns the changes of the lowest version that may be reported; nil for none.
     package mutating func nextEvent() -> (version: Timestamp, changes: [Change])? {
-        guard let version = lanes.compactMap(\.changes.first?.version).min(),
-            !isInOrder || lanes.allSatisfy({ $0.part.version >= version })
+        guard let version = lanes.lazy.compactMap(\.changes.first?.version).min(),
+            lanes.allSatisfy({ $0.part.version >= min(version, debt(of: $0)) })
         else { return nil }
         var changes: [Change] = []
         for place in lanes.indices {
             let count = lanes[place].changes.prefix { $0.version == version }.count
-            // A replica has the transactions of one version in the order of their commits.
-            let written = lanes[place].changes.prefix(count).map(\.change)
-            changes +=
-                isPlanted(.watchKeepsWriteOrder) ? written : written.sorted { $0.precedes($1) }
+            changes += lanes[place].changes.prefix(count).map(\.change)
             lanes[place].changes.removeFirst(count)
             // An empty slice would keep its whole answer in memory.
             if lanes[place].changes.isEmpty { lanes[place].changes = [] }
         }
-        return (version, changes)
+        return (version, changes.arrangedAsEvent())
     }
-}
-
-extension Change {
-    /// The order within a version: deletions of ranges first, then the keys as in a scan.
-    fileprivate func precedes(_ other: Change) -> Bool {
-        isOfRange == other.isOfRange ? key < other.key : isOfRange
-    }
-
-    private var isOfRange: Bool { if case .deleteRange = self { true } else { false } }
 }

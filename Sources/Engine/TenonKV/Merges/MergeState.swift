@@ -13,7 +13,7 @@ package struct MergeState: Hashable, Sendable {
     /// The entry with which the tablet has last taken keys over.
     package internal(set) var lastIndex = LogIndex.zero
     /// The version of that entry. The new tablet of a split inherits it with the sessions.
-    var lastVersion = Timestamp.zero
+    package internal(set) var lastVersion = Timestamp.zero
     package internal(set) var seams = Seams()
     /// The seams that the receiver gets at the end of ``plan``.
     var incoming = Seams()

@@ -15,7 +15,7 @@ struct TransactionWork {
     var ending = SlotTable<TransactionID, Void>()
     var splitPause = SplitPause()
     var pauses = WritePauses()
-    /// Kept by every replica, for stale reads.
+    /// Kept by every replica, for stale reads and watches.
     var partners = CommitPartners(unknownThrough: .zero)
 
     /// Whether this replica leads, and has votes, waiting writes or a pause to look after.

@@ -24,7 +24,8 @@ extension Tablet {
         guard interval.clipped(to: machine.bounds) == interval else {
             return answer(read.waiter, .refusal(Refusal(ReadError.outsideTablet)), into: &output)
         }
-        if request.mayWait {
+        // In a watch over several tablets, many requests in a row may be for an answer at once.
+        if request.mayWait || request.asksForPartners || request.reaching != nil {
             reads.watches.requested(at: times.lastTurn, lastVersion: machine.lastVersion)
         }
         let after = request.after ?? machine.readFloor(in: request.interval)
@@ -36,13 +37,28 @@ extension Tablet {
             : reads.watches.recent?.batch(in: interval, after: after, through: closed)
         guard let batch else { return reads.watches.behind.append(read) }
         guard batch.changes.isEmpty, !batch.isCut, request.mayWait else {
+            let result = makeAnswer(batch, to: read)
             var read = read
-            return answer(&read, with: .changes(batch), into: &output)
+            return answer(&read, with: result, into: &output)
         }
         var waiting = read.advanced(to: batch.through)
         output.replies.leaveWindow(&waiting.waiter)
         if closed < machine.lastVersion { return reads.awaitLocks(waiting) }
         reads.watches.waiting.add(waiting, for: interval)
+    }
+
+    /// Returns the answer with a batch, and with its partners if the client asks (Rule D5).
+    private func makeAnswer(_ batch: ChangeBatch, to read: PendingRead) -> Answer {
+        guard case .watch(let request) = read.question, request.asksForPartners else {
+            return .changes(batch)
+        }
+        // No transaction is open at a split, so each closed version is at least that of the split.
+        let closed = machine.closedVersion(in: request.interval)
+        var batch = batch
+        batch.partners = transactions.partners.sharing(
+            batch, of: Participant(tablet: id, generation: machine.generation),
+            keysHeldSince: max(closed, machine.merge.lastVersion))
+        return .changes(batch)
     }
 
     private func watchedVersion(in interval: KeyInterval) -> Timestamp {
@@ -143,7 +159,8 @@ extension Tablet {
             let after = request.after ?? machine.readFloor(in: request.interval)
             let closed = watchedVersion(in: request.interval)
             guard after < closed else {
-                answer(read.waiter, .changes(ChangeBatch(through: after)), into: &output)
+                answer(
+                    read.waiter, makeAnswer(ChangeBatch(through: after), to: read), into: &output)
                 continue
             }
             reached(.watchReadsStore)
@@ -164,7 +181,7 @@ extension Tablet {
             return answer(read.waiter, .refusal(.rulesOutdated), into: &output)
         }
         var read = read
-        let result = Answer.changes(batch)
+        let result = makeAnswer(batch, to: read)
         guard read.claimMemory(result.valueBytes) else { return hold(read, into: &output) }
         answer(&read, with: result, into: &output)
     }

@@ -69,7 +69,7 @@ struct MixedCalls: Sendable {
         }
     }
 
-    /// Deletes a range tablet by tablet.
+    /// Deletes a range, and records the version of each atomic write.
     func delete(_ keys: KeyInterval) async throws {
         let begin = journal.nextTick()
         func record(_ versions: [Version]?) {

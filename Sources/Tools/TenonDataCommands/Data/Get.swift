@@ -81,8 +81,8 @@ struct Delete: AsyncParsableCommand {
         discussion: """
             The exit code is 1 if the key has no value, or if a condition does not hold.
 
-            With --prefix, each tablet deletes its keys in one atomic write. The command then \
-            succeeds even if there are no such keys.
+            With --prefix, the command succeeds even if there are no such keys. It deletes them \
+            atomically if they lie in at most 32 tablets, and otherwise tablet by tablet.
 
             EXAMPLES
               tenon delete alice --if-version 115318341632000000
@@ -119,6 +119,9 @@ struct Delete: AsyncParsableCommand {
                 try await keyspace.deleteRange(prefix: prefix)
             }
             output.show(json: AnswerJSON.deletedRange(deleted), text: "version \(deleted.version)")
+            if !deleted.isAtomic {
+                output.note("not atomic: the keys were deleted in \(deleted.points.count) parts")
+            }
         }
     }
 

@@ -13,7 +13,8 @@ struct WatchCommand: AsyncParsableCommand {
         discussion: """
             Each line has a version, the operation, the key and the value. The command prints \
             every change once, also through failovers and splits. With --json, each line has all \
-            changes of a version, and a position for --after.
+            changes of a transaction, and a position for --after. To continue after the version of \
+            a line instead, use --in-order in both runs.
 
             EXAMPLES
               tenon watch --prefix order/

@@ -23,8 +23,9 @@ struct LedgerNotes {
 
     let keys: [Bytes]
     private let rooms: [KeyRoom]
-    /// The effects of the acknowledged transactions.
-    private(set) var changes: [KeyState] = []
+    /// The effects of each acknowledged transaction.
+    private(set) var transactions: [[KeyState]] = []
+    var changes: [KeyState] { transactions.flatMap(\.self) }
     /// The effects of the transactions with an unknown outcome, at the version zero.
     private var doubtful: Set<KeyState> = []
     private var reads: [(key: Bytes, version: Timestamp, value: StoredValue?)] = []
@@ -66,7 +67,7 @@ struct LedgerNotes {
                 .map { KeyState(key: key, version: version, value: $0.pair?.value) }
         }
         guard operation.result == .ok else { return doubtful.formUnion(effects) }
-        changes += effects
+        transactions.append(effects)
         for case (.get(let key), .value(let value)) in zip(transaction.then, operation.results) {
             saw(value, of: key, at: version.previous)
         }

@@ -24,6 +24,10 @@ struct LedgerWatcher {
     private var poll: WatchProgress.Poll?
     private var positions: [[WatchProgress.Part]] = []
     private var changes: [KeyState] = []
+    /// For each reported change, the number of changes before its event.
+    private var events: [KeyState: Int] = [:]
+    /// Whether no request was made below cluster version 7, where a transaction can be two events.
+    private var keepsTransactionsWhole = true
 
     init(_ room: KeyRoom, isInOrder: Bool) {
         (self.room, self.isInOrder) = (room, isInOrder)
@@ -45,7 +49,8 @@ struct LedgerWatcher {
     mutating func call(
         of client: SimulatedClient, isClosing: Bool, _ generator: inout SeededGenerator
     ) -> WorkloadCall? {
-        guard let tablets = client.tabletMap?.all else { return nil }
+        guard let map = client.tabletMap else { return nil }
+        let tablets = map.all
         stretch = client.stretch
         let next: Request?
         if !isClosing, !positions.isEmpty, generator.happens(percent: 30) {
@@ -55,6 +60,8 @@ struct LedgerWatcher {
         } else {
             if progress == nil || generator.happens(percent: 5) { restart() }
             if progress?.needsTablets == true { progress?.divide(among: tablets) }
+            progress?.logic = map.logic
+            if map.logic < .safeDefaults, !isInOrder { keepsTransactionsWhole = false }
             unsent += progress?.nextPolls().shuffled(using: &generator) ?? []
             next = unsent.isEmpty ? nil : unsent.removeFirst()
             poll = next?.poll
@@ -88,6 +95,7 @@ struct LedgerWatcher {
             progress?.failed(poll, hasMoved: result.hasMoved)
             if case .notApplied(let refusal?) = result, refusal.reason == .historyGone {
                 (progress, start, changes, positions) = (nil, newest, [], [])
+                events = [:]
             }
             return nil
         }
@@ -103,7 +111,9 @@ struct LedgerWatcher {
             guard written == written.sorted() else {
                 return "a watch reports \(event) at \(version), against the order of the keys"
             }
-            changes += states(after: event.map { VersionedChange($0, at: version) })
+            let reported = states(after: event.map { VersionedChange($0, at: version) })
+            for state in reported { events[state] = changes.count }
+            changes += reported
             positions = Array(positions.suffix(40)) + [progress?.position ?? []]
         }
         return nil
@@ -142,6 +152,16 @@ struct LedgerWatcher {
             return "a watch after \(after) reports \(repeated), but an earlier watch \(known)"
         }
         return nil
+    }
+
+    /// Returns the first transaction whose watched changes are not all in one event (Rule D5).
+    ///
+    /// - Parameter transactions: the effects of each acknowledged transaction.
+    func tornTransaction(among transactions: [[KeyState]]) -> String? {
+        guard keepsTransactionsWhole else { return nil }
+        let watched = transactions.lazy.map { $0.filter { keys.contains($0.key) } }
+        return watched.first { Set($0.map { events[$0] }).count > 1 }
+            .map { "no single event of a watch has all of \($0)" }
     }
 
     /// Checks that each change of an account replaces the value before it, that the last values

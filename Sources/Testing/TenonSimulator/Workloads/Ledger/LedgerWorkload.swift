@@ -11,6 +11,8 @@ extension Check {
     package static let readsFinal = Check("a get misses no earlier commit")
     /// A watch reports each change once and in order, at every replica (Rule S11).
     package static let watchesComplete = Check("watches are complete")
+    /// A watch reports all changes of a transaction in one event (Rule D5).
+    package static let eventsWhole = Check("watches report whole transactions")
     /// A value stays until it is replaced, or until its own lifetime has ended (Rule S12).
     package static let valuesStay = Check("values stay for their lifetime")
     /// No transaction that begins after the end of a lifetime reads the value (Rule S12).
@@ -59,6 +61,8 @@ package final class LedgerWorkload: Workload {
     private var finalVersions: [Bytes: Timestamp] = [:]
     /// The versions of the acknowledged writes of each account.
     private var commits: [Bytes: [Timestamp]] = [:]
+    /// The effects of each acknowledged transfer.
+    private var transfers: [[KeyState]] = []
     /// The gets of accounts, with the version of the value and the version of the read.
     private var gets: [(key: Bytes, found: Timestamp, at: Timestamp)] = []
     private var notes: LedgerNotes
@@ -266,6 +270,10 @@ package final class LedgerWorkload: Workload {
         guard case .transaction(let transaction) = operation.action,
             let succeeded = operation.succeeded
         else { return }
+        if succeeded, let version = operation.version {
+            let puts = transaction.then.compactMap(\.pair)
+            transfers.append(puts.map { KeyState(key: $0.key, version: version, value: $0.value) })
+        }
         for (step, result) in zip(
             succeeded ? transaction.then : transaction.else, operation.results)
         {
@@ -333,9 +341,12 @@ package final class LedgerWorkload: Workload {
             $0.violation(replaced: replaced, balances: balances, notes: notes.changes)
         }
         let torn = notes.violation().map { [CheckFailure(.rangesGoAtOnce, $0)] } ?? []
+        let halves = watchers.compactMap {
+            $0.tornTransaction(among: transfers + notes.transactions)
+        }
         let first = cycle.map { [$0] } ?? []
         return first + found + torn + gaps.map { CheckFailure(.watchesComplete, $0) }
-            + missedCommits.prefix(1)
+            + halves.map { CheckFailure(.eventsWhole, $0) } + missedCommits.prefix(1)
     }
 
     private var missedCommits: [CheckFailure] {

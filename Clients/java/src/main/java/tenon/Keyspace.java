@@ -52,16 +52,20 @@ public final class Keyspace extends PagedReads {
     return calls.run(Calls.addition("add", key, amount, min, max, lifetime, keepsExpiry), true).number("value");
   }
 
-  /** Deletes all keys of a range. Each tablet deletes its part at an instant of its own. */
-  public void deleteRange(Range keys) { deleteRange(keys, false); }
+  /**
+   * Deletes all keys of a range. A range over more than 32 tablets is deleted tablet by tablet.
+   *
+   * @return whether the deletion was atomic
+   */
+  public boolean deleteRange(Range keys) { return deleteRange(keys, false); }
 
   /** Deletes a range. One without a start or an end, such as that of an empty prefix, needs {@code openEnded}. */
-  public void deleteRange(Range keys, boolean openEnded) {
+  public boolean deleteRange(Range keys, boolean openEnded) {
     boolean isOpen = keys.from().array.length == 0 || keys.to() == null;
     if (isOpen && !openEnded) {
       throw Kind.INVALID.error("the range has no start or no end: to delete all these keys, pass openEnded");
     }
-    calls.run(keys.json().with("op", "deleteRange").with("all", isOpen ? true : null), true);
+    return !calls.run(keys.json().with("op", "deleteRange").with("all", isOpen ? true : null), true).has("points");
   }
 
   /**
