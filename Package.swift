@@ -75,7 +75,7 @@ let engine: [Target] = [
     .target(name: "TenonCompression", dependencies: ["CLZ4", "TenonCore"]),
     .target(name: "TenonRaft", dependencies: ["TenonCore"]),
     .target(name: "TenonLog", dependencies: ["TenonCore", "TenonCompression"]),
-    .target(name: "TenonStore", dependencies: ["TenonCore", "TenonCompression"]),
+    .target(name: "TenonStore", dependencies: ["CTenon", "TenonCore", "TenonCompression"]),
     .target(name: "TenonPlacement", dependencies: ["TenonCore"]),
     .target(name: "TenonWire", dependencies: ["TenonCore"]),
     .target(name: "TenonDispatch", dependencies: ["TenonCore", "TenonWire"]),

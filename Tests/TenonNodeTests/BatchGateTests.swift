@@ -30,8 +30,10 @@ struct BatchGateTests {
     /// Sends a batch to tablet 2, and returns the state of each request after 20 ms.
     private func fates(_ kind: RequestBatch.Kind, of keys: [Bytes]) throws -> [Fate] {
         let bodies: [RequestBody] = keys.map { key in
-            guard kind == .puts else { return .get(key: key, at: nil) }
-            let put = cluster.client.write(.put(key: key, value: "1", condition: .none))
+            guard kind.isWrite else { return .get(key: key, at: nil) }
+            let step = Operation.put(key: key, value: "1", condition: .none)
+            let put = cluster.client.write(
+                kind == .puts ? step : .transaction(Transaction(conditions: [], then: [step])))
             guard key == damaged, case .write(let command) = put else { return put }
             return .write(command: command[0..<command.count - 1])
         }
@@ -70,7 +72,7 @@ struct BatchGateTests {
         }
         try check(cluster.direct(order) == nil, "the keyspace closes")
         cluster.run(for: .milliseconds(100))
-        for kind in [RequestBatch.Kind.gets, .puts] {
+        for kind in [RequestBatch.Kind.gets, .puts, .transactions] {
             for keys in [["!k"], free + ["!k"]] {
                 try check(fates(kind, of: keys).allSatisfy { $0 == .refused }, "all are refused")
             }
@@ -78,11 +80,16 @@ struct BatchGateTests {
     }
 
     @Test func `a key of another tablet is refused alone`() throws {
-        for kind in [RequestBatch.Kind.gets, .puts] { try check(kind, "~", is: .refused) }
+        for kind in [RequestBatch.Kind.gets, .puts, .transactions] {
+            try check(kind, "~", is: .refused)
+        }
     }
 
     /// No replica could apply an entry with such a put.
-    @Test func `a damaged put is refused alone`() throws { try check(.puts, damaged, is: .refused) }
+    @Test func `a damaged put is refused alone`() throws {
+        try check(.puts, damaged, is: .refused)
+        try check(.transactions, damaged, is: .refused)
+    }
 
     /// The ways in which an open transaction can lock a key.
     enum Lock: CaseIterable {
@@ -125,6 +132,7 @@ struct BatchGateTests {
             }
         try check(.gets, key, is: lock == .read || lock == .scannedRange ? .served : .waiting)
         try check(.puts, key, is: .waiting)
+        try check(.transactions, key, is: .waiting)
     }
 
     #if PLANTED_FAULTS

@@ -18,6 +18,7 @@ import Testing
         let cluster: SimulatedCluster
         let loop: SimulatedClientLoop
         private(set) var ends: [CallEnd?] = []
+        var context: CallContext?
 
         init(_ cluster: SimulatedCluster, as credential: Credential = .insecure) {
             self.cluster = cluster
@@ -32,10 +33,26 @@ import Testing
                 let put = value.map { Operation.put(key: key, value: $0(key), condition: .none) }
                 return Call(
                     work: put.map { .write($0) } ?? .ask(.get(key: key, at: nil)),
-                    route: .key(keyspace: "default", key), deadline: cluster.now + .seconds(20))
+                    route: .key(keyspace: "default", key), deadline: cluster.now + .seconds(20),
+                    context: context)
             }
             ends = calls.map { _ in nil }
             loop.submit(together: calls) { [weak self] in self?.ends[$0] = $1 }
+        }
+
+        /// Runs writes to the first tablet, and returns their outcomes.
+        func outcomes(of writes: [Operation]) -> [Outcome?] {
+            let calls = writes.map {
+                Call(
+                    work: .write($0), route: .key(keyspace: "default", "!"),
+                    deadline: cluster.now + .seconds(20))
+            }
+            ends = calls.map { _ in nil }
+            loop.submit(together: calls) { [weak self] in self?.ends[$0] = $1 }
+            _ = finish()
+            return ends.map {
+                if case .success(.outcome(let outcome, _))? = $0 { outcome } else { nil }
+            }
         }
 
         /// Returns the value of each get, and the version of each put; nil for a failed call.
@@ -121,6 +138,91 @@ import Testing
         #expect(versions.count == 5 && versions == versions.sorted())
     }
 
+    private func transaction(_ steps: Operation...) -> Operation {
+        .transaction(Transaction(conditions: [], then: steps))
+    }
+
+    @Test(arguments: [1, 2])
+    func `transactions share an answer, and each has its own outcome`(threads: Int) throws {
+        let cluster = try formed { $0.threads = threads }
+        let client = Client(cluster)
+        // The text gives each transaction a higher cost than a put has.
+        let text = Bytes([UInt8](repeating: 7, count: 300))
+        let debit = transaction(
+            .add(Addition(key: "!stock", amount: -1, lowest: -3)),
+            .put(key: "!note", value: text, condition: .none))
+        let before = client.loop.batchedAnswers
+        let sums: [String?] = client.outcomes(of: Array(repeating: debit, count: 5)).map {
+            guard case .transaction(_, let succeeded, let results)? = $0 else { return nil }
+            return succeeded ? results[0].storedValue?.bytes.text : "failed"
+        }
+        #expect(sums == ["-1", "-2", "-3", "failed", "failed"])
+        #expect(client.loop.batchedAnswers == before + 5)
+        expectNothingWaits(in: cluster)
+    }
+
+    @Test(arguments: [false, true])
+    func `writes read their keys in memory and on the disk`(isCold: Bool) throws {
+        let cluster = try formed {
+            $0.store.memtableBytesMax = isCold ? 8 << 10 : 1 << 20
+            $0.blockCacheBytes = 4 << 10
+        }
+        let client = Client(cluster)
+        let own = keys.filter { $0.starts(with: "!") }
+        let value = { (key: Bytes) in Bytes(key.array + [UInt8](repeating: 7, count: 300)) }
+        let versions = client.run(own, putting: value).compactMap { $0?.version }
+        cluster.run(for: .milliseconds(500))
+        let read: [Bytes?] = client.outcomes(of: own.map { transaction(.get(key: $0)) }).map {
+            guard case .transaction(_, _, let results)? = $0 else { return nil }
+            return results[0].storedValue?.bytes
+        }
+        #expect(read == own.map(value))
+        let before = client.loop.batchedAnswers
+        let swaps = zip(own, versions).map {
+            Operation.put(key: $0, value: "new", condition: .version($1))
+        }
+        let ends = client.outcomes(of: swaps) + client.outcomes(of: Array(swaps[..<2]))
+        let areWritten = ends.map { if case .written? = $0 { true } else { false } }
+        #expect(areWritten == own.map { _ in true } + [false, false])
+        #expect((client.loop.batchedAnswers - before == own.count) == !isCold)
+        expectNothingWaits(in: cluster)
+    }
+
+    /// Refuses the first answer, and counts the others.
+    private final class Claim: AnswerClaim {
+        let sizes = Locked<[Int]>([])
+
+        func take(_ bytes: Int, of tablet: TabletID?) -> Bool {
+            sizes.withLock { sizes in
+                sizes.append(bytes)
+                return sizes.count > 1
+            }
+        }
+        func release(_ tablet: TabletID) {}
+        func releaseAll() {}
+    }
+
+    @Test func `a large value in a common answer needs the claim of its call`() throws {
+        let cluster = try formed()
+        let client = Client(cluster)
+        let large = Bytes([UInt8](repeating: 7, count: 20_000))
+        client.run(["!large"]) { _ in large }
+        let claim = Claim()
+        let before = client.loop.batchedAnswers
+        client.context = CallContext(session: nil, trace: .none, readBytesMax: .max, claim: claim)
+        #expect(client.run(["!", "!large"]).map { $0?.bytes } == ["v", large])
+        #expect(client.loop.batchedAnswers >= before + 2)
+        #expect(claim.sizes.withLock { $0.count >= 2 && $0[0] >= large.count })
+    }
+
+    @Test func `puts and transactions keep their order`() throws {
+        let put = Operation.put(key: "!n", value: "0", condition: .none)
+        let add = transaction(.add(Addition(key: "!n", amount: 1)))
+        let client = Client(try formed())
+        #expect(!client.outcomes(of: [add, add, put, put, add, add, add]).contains(nil))
+        #expect(client.run(["!n"])[0]?.bytes == "3")
+    }
+
     @Test func `a get of a locked key waits alone`() throws {
         let cluster = try formed()
         let client = Client(cluster)
@@ -180,6 +282,21 @@ import Testing
         ]
     }
 
+    /// Returns the number of audit events for two transactions, one of which deletes a range.
+    private func eventsOfRangeDeletion() throws -> Int {
+        let cluster = try SimulatedCluster.secured(nodes: 1)
+        let credential = try cluster.principal("clerk", may: .read, .write, under: "!")
+            .credential
+        let client = Client(cluster, as: credential)
+        cluster.recordEvents()
+        let ends = client.outcomes(of: [
+            transaction(.put(key: "!1", value: "v", condition: .none)),
+            transaction(.deleteRange(from: "!2", to: "!3")),
+        ])
+        #expect(!ends.contains(nil))
+        return cluster.recordEvents().count
+    }
+
     /// Returns whether puts whose answers were lost report the versions of their only run.
     private func repetitionsKeepVersions() throws -> Bool {
         let cluster = try formed()
@@ -195,6 +312,7 @@ import Testing
     @Test func `rights, audit events and sessions belong to each key`() throws {
         #expect(try rulesHold() == [true, true])
         #expect(try repetitionsKeepVersions())
+        #expect(try eventsOfRangeDeletion() == 1)
     }
 
     #if PLANTED_FAULTS
@@ -205,6 +323,9 @@ import Testing
                 unsafe plantedFault = .batchSharesOutcome
                 let versions = try BatchRuleTests().repetitionsKeepVersions()
                 precondition(rules == [false, false] && !versions, "\(rules), \(versions)")
+                unsafe plantedFault = .batchHidesRangeDeletion
+                let events = try BatchRuleTests().eventsOfRangeDeletion()
+                precondition(events == 0, "\(events) events")
             }
         }
     #endif

@@ -42,19 +42,38 @@ import Testing
         #expect(request == Request(header: header, body: .get(key: "k", at: nil)))
     }
 
-    @Test func `a batch has bounds, and carries no other writes than unsigned puts`() throws {
+    @Test func `a batch has bounds, and carries only unsigned commands of its kind`() throws {
         let put = Command(operation: .put(key: "k", value: "v", condition: .none))
         let signed = Command(operation: put.operation, taggedFields: "signature")
         let delete = Command(operation: .delete(key: "k", condition: .none))
         var wrong = try [signed.encoded(), delete.encoded(), []].map {
             try frame(.puts, [Bytes(put.encoded()), Bytes($0)])
         }
+        wrong.append(try frame(.transactions, [Bytes(put.encoded()), Bytes(put.encoded())]))
         for (count, bytes) in [(65, 1), (2, 2_049), (13, 2_000)] {
             let key = Bytes([UInt8](repeating: 1, count: bytes))
             wrong.append(try frame(.gets, Array(repeating: key, count: count)))
         }
         for frame in wrong {
             #expect(throws: DecodingError.self) { try RequestBatch(from: frame.body) }
+        }
+    }
+
+    @Test func `transactions are answered with their outcomes`() throws {
+        let numbers = [2, 50, 7].flatMap { [$0] + [UInt8](repeating: 0, count: 7) }
+        let outcome: [UInt8] = [4, 48, 0, 0, 0, 0, 0, 0, 0, 1, 1, 0, 0, 0, 1]
+        let body = Bytes([3] + numbers + outcome)
+        var batch = try AnswerBatch(from: body)
+        let next = try batch.next()
+        let expected = Answer.outcome(
+            .transaction(version: Timestamp(48), succeeded: true, results: [.written]),
+            at: ReadPoint(tablet: TabletID(2), version: Timestamp(50)))
+        #expect(next.id == RequestID(7) && next.answer == expected && batch.isAtEnd)
+        for end in 0..<body.count {
+            #expect(throws: DecodingError.self) {
+                var cut = try AnswerBatch(from: body[0..<end])
+                _ = try cut.next()
+            }
         }
     }
 

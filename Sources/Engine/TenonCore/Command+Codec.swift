@@ -229,12 +229,15 @@ extension Transaction {
             writer.lengthPrefixed(item.key)
             item.condition.encode(to: &writer)
         }
-        for operations in [then, `else`] {
-            writer.uint32(UInt32(operations.count))
-            for operation in operations {
-                writer.uint8(operation.kind.rawValue)
-                operation.encodeBody(to: &writer)
-            }
+        Transaction.encode(then.span, to: &writer)
+        Transaction.encode(`else`.span, to: &writer)
+    }
+
+    private static func encode(_ operations: Span<Operation>, to writer: inout ByteWriter) {
+        writer.uint32(UInt32(operations.count))
+        for place in operations.indices {
+            writer.uint8(operations[place].kind.rawValue)
+            operations[place].encodeBody(to: &writer)
         }
     }
 
@@ -317,6 +320,17 @@ extension Command {
     /// Whether the command that begins at `offset` has tagged fields.
     package static func hasTaggedFields(_ encoded: Bytes, at offset: Int) -> Bool {
         encoded.count > offset + 1 && encoded[offset + 1] & taggedFieldsFlag != 0
+    }
+
+    /// Returns the key of an encoded put that has a session, and no condition or further fields;
+    /// nil for all other commands.
+    package static func key(ofPlainPut encoded: Bytes) -> Bytes? {
+        let condition = 2 + Session.encodedBytes
+        guard encoded.count > condition, encoded[0] == CommandKind.put.rawValue,
+            encoded[1] == sessionFlag, encoded[condition] == 0
+        else { return nil }
+        var reader = ByteReader(encoded[condition + 1..<encoded.count])
+        return try? reader.key()
     }
 
     /// Whether an encoded command asks for a vote (Rule S10).

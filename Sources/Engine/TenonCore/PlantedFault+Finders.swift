@@ -31,7 +31,7 @@
                 .mergeForgetsSessions, .mergeWhileOpen, .mergedTabletSilent, .scanCrossesSeam,
                 .mergeEndsHistory, .sourceRemovedEarly, .digestPredatesMerge:
                 true
-            case .batchSkipsRules, .batchSharesOutcome: true
+            case .batchSkipsRules, .batchSharesOutcome, .batchHidesRangeDeletion: true
             case .sharedRoundIgnoresTerm, .formerLeaderStaysShared, .absentFollowerStaysShared: true
             case .timersIgnoreLoad: true
             case .readSplitsRealTime: true

@@ -455,6 +455,8 @@ package enum PlantedFault: Sendable {
     case batchSkipsRules
     /// A repeated put in a batch is answered like its new neighbours (Rule Q8).
     case batchSharesOutcome
+    /// A range deletion in a batch of transactions is missing from the audit log (Rule Q8).
+    case batchHidesRangeDeletion
     /// One principal may fill a session table, also with writes of the future (Rule Q6).
     case sessionsUnshared
     /// Only the stated age decides which principal gets a lock (Rule Q6).

@@ -89,6 +89,7 @@ package final class RequestGate {
             epoch: identity.epoch, clusterTime: time ?? .zero)
         welcome.offersTunnels = true
         welcome.offersBatches = true
+        welcome.offersTransactionBatches = true
         touch(client, client.send(.serverWelcome) { welcome.encode(to: &$0) })
     }
 

@@ -1,4 +1,4 @@
-import TenonCore
+package import TenonCore
 package import TenonWire
 
 extension Answer {
@@ -17,7 +17,14 @@ extension Answer {
     /// Bytes of the values in the outcome of a write; 0 for every other answer.
     package var outcomeValueBytes: Int {
         guard case .outcome(let outcome, _) = self else { return 0 }
-        switch outcome {
+        return outcome.valueBytes
+    }
+}
+
+extension Outcome {
+    /// Bytes of the values that the outcome returns to the client.
+    package var valueBytes: Int {
+        switch self {
         case .conditionFailed(let current): return current?.bytes.count ?? 0
         case .transaction(_, _, let results):
             return results.reduce(0) { $0 + ($1.storedValue?.bytes.count ?? 0) }

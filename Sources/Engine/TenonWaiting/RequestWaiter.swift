@@ -53,7 +53,7 @@ extension RequestWaiter {
         single.members = nil
         single.request = member.id
         single.requestBytes = Int32(member.countedBytes)
-        single.ticket = ticket.part(cost: 1)
+        single.ticket = ticket.part(cost: member.cost(isTransaction: kind == .txn))
         return single
     }
 
@@ -61,7 +61,7 @@ extension RequestWaiter {
     package mutating func keep(_ kept: [RequestBatch.Member]) {
         members = kept
         requestBytes = Int32(kept.countedBytes)
-        ticket = ticket.part(cost: kept.count)
+        ticket = ticket.part(cost: kept.cost(areTransactions: kind == .txn))
     }
 }
 
@@ -74,6 +74,11 @@ extension RequestBatch.Member {
     /// The bytes that count towards the client's bounds: about the size of the single request.
     package var countedBytes: Int { RequestHeader.byteCount + 1 + payload.count }
 
+    /// The cost of the single request in the admission.
+    func cost(isTransaction: Bool) -> Int {
+        AdmissionTicket.cost(ofBytes: payload.count, isTransaction: isTransaction)
+    }
+
     /// The time that the client still waited when the batch arrived.
     package var timeout: TimeSpan { .milliseconds(Int(timeoutMilliseconds)) }
 }
@@ -81,6 +86,11 @@ extension RequestBatch.Member {
 extension [RequestBatch.Member] {
     /// The bytes that count towards the client's bounds.
     package var countedBytes: Int { payloadBytes + count * (RequestHeader.byteCount + 1) }
+
+    /// The cost of all single requests in the admission.
+    package func cost(areTransactions: Bool) -> Int {
+        reduce(0) { $0 + $1.cost(isTransaction: areTransactions) }
+    }
 
     /// The bytes of all keys or commands.
     package var payloadBytes: Int { reduce(0) { $0 + $1.payload.count } }

@@ -2,8 +2,9 @@ package import TenonCore
 
 /// The answers to those requests of a ``RequestBatch`` that have succeeded together.
 ///
-/// Layout: kind 1 · tablet 8 · version 8 · for each answer: id 8 · value, only for a get.
-/// All gets were read at the version. The puts were written at consecutive versions from it on.
+/// Layout: kind 1 · tablet 8 · version 8 · for each answer: id 8, followed by the value of a get or
+/// the ``Outcome`` of a transaction. All gets were read at the version. The writes were applied at
+/// consecutive versions from it on.
 package struct AnswerBatch: Sendable {
     private let kind: RequestBatch.Kind
     private var point: ReadPoint
@@ -31,11 +32,15 @@ package struct AnswerBatch: Sendable {
     /// Whether all answers are read.
     package var isAtEnd: Bool { reader.isAtEnd }
 
+    /// The size of the answers that are not read yet, in bytes.
+    package var unreadBytes: Int { reader.remaining }
+
     /// Reads the next answer.
     package mutating func next() throws(DecodingError) -> (id: RequestID, answer: Answer) {
         let id = try reader.identifier(RequestID.self)
         if kind == .gets { return (id, .value(try StoredValue?.decode(from: &reader), at: point)) }
         defer { point.version = Timestamp(point.version.rawValue &+ 1) }
-        return (id, .outcome(.written(version: point.version), at: point))
+        let outcome = kind == .puts ? .written(version: point.version) : try Outcome(from: &reader)
+        return (id, .outcome(outcome, at: point))
     }
 }

@@ -107,6 +107,8 @@ package struct ServerWelcome: Hashable, Sendable {
     package var offersTunnels = false
     /// Whether the node accepts a ``RequestBatch``.
     package var offersBatches = false
+    /// Whether such a batch may also consist of transactions.
+    package var offersTransactionBatches = false
 
     package init(
         version: UInt16, cluster: ClusterID, node: NodeID, epoch: Epoch, clusterTime: Timestamp
@@ -124,7 +126,8 @@ package struct ServerWelcome: Hashable, Sendable {
         writer.identifier(node)
         writer.identifier(epoch)
         writer.identifier(clusterTime)
-        let flags: UInt8 = (offersTunnels ? 1 : 0) | (offersBatches ? 2 : 0)
+        let flags: UInt8 =
+            (offersTunnels ? 1 : 0) | (offersBatches ? 2 : 0) | (offersTransactionBatches ? 4 : 0)
         if flags != 0 { writer.uint8(flags) }
     }
 
@@ -136,7 +139,9 @@ package struct ServerWelcome: Hashable, Sendable {
         epoch = try reader.identifier(Epoch.self)
         clusterTime = try reader.identifier(Timestamp.self)
         let flags = reader.isAtEnd ? 0 : try reader.uint8()
-        (offersTunnels, offersBatches) = (flags & 1 != 0, flags & 2 != 0)
+        offersTunnels = flags & 1 != 0
+        offersBatches = flags & 2 != 0
+        offersTransactionBatches = flags & 4 != 0
     }
 }
 

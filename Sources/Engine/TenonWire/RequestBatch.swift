@@ -1,6 +1,6 @@
 package import TenonCore
 
-/// Gets, or puts, for one tablet that share a frame and a header (Rule Q8).
+/// Gets, puts or transactions for one tablet that share a frame and a header (Rule Q8).
 ///
 /// A batch means the same as its single requests, and is not atomic. The node answers each request
 /// by its ID, alone or in an ``AnswerBatch``.
@@ -13,6 +13,19 @@ package struct RequestBatch: Sendable {
         case puts = 1
         /// Each payload is a key, whose newest value is read.
         case gets = 2
+        /// Each payload is the ``Command`` of a transaction without a signature.
+        case transactions = 3
+
+        /// The kind of all commands; nil for gets.
+        var command: CommandKind? {
+            switch self {
+            case .puts: .put
+            case .gets: nil
+            case .transactions: .transaction
+            }
+        }
+
+        package var isWrite: Bool { self != .gets }
     }
 
     /// A request of a batch.
@@ -26,7 +39,7 @@ package struct RequestBatch: Sendable {
 
     /// The largest number of requests.
     package static var countMax: Int { 64 }
-    /// The largest payload, in bytes. Each request then has the smallest cost (Rule Q1).
+    /// The largest payload, in bytes.
     package static var payloadBytesMax: Int { 2_048 }
     /// The largest size of all requests together, in bytes.
     static let membersBytesMax = 24 << 10
@@ -61,9 +74,9 @@ package struct RequestBatch: Sendable {
             // The server checks the signatures of single requests only.
             guard
                 kind == .gets
-                    || length >= 2 && body[start] == CommandKind.put.rawValue
+                    || length >= 2 && body[start] == kind.command?.rawValue
                         && !Command.hasTaggedFields(body, at: start)
-            else { throw .malformed("a batch with a command that is no unsigned put") }
+            else { throw .malformed("a batch of \(kind) with another or a signed command") }
             members.append(
                 Member(id: id, timeoutMilliseconds: timeout, payload: start..<start + length))
         }

@@ -183,7 +183,7 @@ extension Frame {
 
     /// The tablet of each write in the frame.
     fileprivate var writtenTablets: [TabletID] {
-        if kind == .requestBatch, let batch = try? RequestBatch(from: body), batch.kind == .puts {
+        if kind == .requestBatch, let batch = try? RequestBatch(from: body), batch.kind.isWrite {
             return batch.members.map { _ in batch.header.tablet }
         }
         guard kind == .request, let request = try? Request(from: body), case .write = request.body

@@ -12,6 +12,9 @@ uint32_t ctenon_crc32c(uint32_t crc, const void *bytes, size_t length);
 /// The same value by the table method, whatever the processor has. For tests and as the fallback.
 uint32_t ctenon_crc32c_portable(uint32_t crc, const void *bytes, size_t length);
 
+/// Begins to load the memory at `address` into the processor's cache, and never waits or fails.
+static inline void ctenon_prefetch(const void *address) { __builtin_prefetch(address); }
+
 /// 1 if no process has opened the file of `descriptor` a second time. 0 otherwise, and if the file
 /// system cannot tell.
 int ctenon_is_only_descriptor(int descriptor);

@@ -54,27 +54,32 @@ package struct Call: Sendable {
     /// The approximate size of the keys and values, in bytes.
     package let byteCount: Int
 
-    /// Whether the request can be part of a ``RequestBatch``.
-    package let suitsBatch: Bool
+    /// The kind of ``RequestBatch`` that the request can join; nil if it travels alone.
+    package let batchKind: RequestBatch.Kind?
 
-    /// The largest key and value in a batch, in bytes. The rest of a payload is for the session.
+    /// The largest content of a request in a batch, in bytes. The rest of a payload is for the session.
     private static var batchedBytesMax: Int { RequestBatch.payloadBytesMax - 128 }
 
     package init(work: Work, route: Route, deadline: Instant, context: CallContext? = nil) {
-        // A context can have a trace and a claim, which belong to a single request.
+        /// A trace belongs to a single request.
+        func batch(_ kind: RequestBatch.Kind, bytes: Int) -> RequestBatch.Kind? {
+            let isTraced = context.map { $0.trace != .none } ?? false
+            return bytes <= Call.batchedBytesMax && !isTraced ? kind : nil
+        }
         switch work {
         case .ask(.get(let key, .none, .none)):
             (answers, isWrite, kind, byteCount, mayBeStale) = (.value, false, .get, 64, false)
-            suitsBatch = context == nil && key.count <= Call.batchedBytesMax
-        case .write(.put(let key, let value, .none)):
+            batchKind = batch(.gets, bytes: key.count)
+        case .write(.put(let key, let value, let condition)):
             let bytes = key.count + value.count
             (answers, isWrite, kind, byteCount, mayBeStale) = (.outcome, true, .put, bytes, false)
-            suitsBatch = context == nil && bytes <= Call.batchedBytesMax
+            batchKind = batch(.puts, bytes: bytes + condition.byteCount)
         case .write(.transaction(let steps)):
             (answers, isWrite, kind, mayBeStale) = (.outcome, true, .txn, false)
-            (byteCount, suitsBatch) = (steps.byteCount, false)
+            byteCount = steps.byteCount
+            batchKind = batch(.transactions, bytes: byteCount)
         default:
-            (answers, isWrite, suitsBatch) = (work.answers, work.isWrite, false)
+            (answers, isWrite, batchKind) = (work.answers, work.isWrite, nil)
             (kind, byteCount, mayBeStale) = (work.kind, work.byteCount, work.mayBeStale)
         }
         self.context = context
@@ -114,7 +119,6 @@ extension Call.Work {
 
     fileprivate var byteCount: Int {
         switch self {
-        case .write(.put(let key, let value, _)): key.count + value.count
         case .write(let operation): operation.steps?.byteCount ?? 64
         case .ask(.getMany(let keys, _, _)): keys.reduce(0) { $0 + $1.count }
         case .ask(.cut(let cut)): cut.keys.reduce(64) { $0 + $1.count }

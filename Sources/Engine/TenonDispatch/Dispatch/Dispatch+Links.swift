@@ -135,15 +135,16 @@ extension Dispatch {
             // A node sends a second welcome when it learns the cluster's time.
             clock.welcome(try ServerWelcome(from: frame.body).clusterTime, at: now)
         case (.answer, .ready):
-            let isDropped =
-                frame.body.count > Dispatch.unclaimedBytesMax && !claimMemory(for: frame, on: link)
-            let answer = isDropped ? .refusal(Dispatch.noMemory) : try Answer(from: frame.body)
+            let fits = claimMemory(frame.body.count, for: frame.id, on: link)
+            let answer = fits ? try Answer(from: frame.body) : .refusal(Dispatch.noMemory)
             try answered(frame.id, answer, on: link, at: now)
         case (.answerBatch, .ready):
             var batch = try AnswerBatch(from: frame.body)
             while !batch.isAtEnd {
+                let unread = batch.unreadBytes
                 let (id, answer) = try batch.next()
-                try answered(id, answer, on: link, at: now)
+                let fits = claimMemory(unread - batch.unreadBytes, for: id, on: link)
+                try answered(id, fits ? answer : .refusal(Dispatch.noMemory), on: link, at: now)
             }
         default:
             throw Breach.garbage("a frame of kind \(frame.kind) out of turn")
@@ -189,13 +190,15 @@ extension Dispatch {
         isOutcomeUnknown: true, retryAfterMilliseconds: 100)
 
     /// Counts a large answer in the ``AnswerClaim`` of its call. Returns false if it does not fit.
-    private mutating func claimMemory(for frame: Frame, on link: Int) -> Bool {
+    @inline(__always)
+    private mutating func claimMemory(_ bytes: Int, for id: RequestID, on link: Int) -> Bool {
+        guard bytes > Dispatch.unclaimedBytesMax else { return true }
         // The late answer of an earlier attempt cannot be refused.
-        guard let slot = pending.find(frame.id), pending[slot].stage == .sent(link: link) else {
+        guard let slot = pending.find(id), pending[slot].stage == .sent(link: link) else {
             return true
         }
         let counted = pending[slot].answerBytes.counted
-        pending[slot].answerBytes.dropped = Int32(clamping: frame.body.count) - counted
+        pending[slot].answerBytes.dropped = Int32(clamping: bytes) - counted
         return claimDroppedBytes(of: slot)
     }
 

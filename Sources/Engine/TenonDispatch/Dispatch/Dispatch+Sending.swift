@@ -9,7 +9,7 @@ extension Dispatch {
         let id = pending.id(at: slot)
         var header = header
         if let context = pending[slot].call.context { header.trace = context.trace }
-        let joinsBatch = pending[slot].call.suitsBatch && links[link].offersBatches
+        let batch = pending[slot].call.batchKind.flatMap { links[link].offers($0) ? $0 : nil }
         // Earlier small requests must not wait behind a long one.
         if pending[slot].call.byteCount >= Dispatch.longFrameBytes {
             links[link].outbox.closeBatches()
@@ -22,15 +22,15 @@ extension Dispatch {
             if !routes.signedKeyspaces.isEmpty, let name = routes.signedKeyspaces[header.keyspace] {
                 command.taggedFields = sign?(operation, session, name, cluster)
             }
-            if joinsBatch, case .none = command.taggedFields {
-                links[link].outbox.batch(id, .puts, header) { command.encode(to: &$0) }
+            if let batch, case .none = command.taggedFields {
+                links[link].outbox.batch(id, batch, header) { command.encode(to: &$0) }
             } else {
-                links[link].outbox.finishPuts(for: header.tablet)
+                links[link].outbox.finishWrites(for: header.tablet)
                 links[link].outbox.frames.frame(.request, id: id) { writer in
                     Request.encode(write: command, header: header, to: &writer)
                 }
             }
-        case .ask(.get(let key, _, _)) where joinsBatch:
+        case .ask(.get(let key, _, _)) where batch != nil:
             links[link].outbox.batch(id, .gets, header) { $0.raw(key) }
         case .ask(let body):
             let request = Request(header: header, body: body)

@@ -77,7 +77,8 @@ package struct Link {
     /// Whether a tunnel can begin at the endpoint.
     private(set) var offersTunnels = false
     /// Whether the node of the present connection accepts a ``RequestBatch``.
-    private(set) var offersBatches = false
+    private var offersBatches = false
+    private var offersTransactionBatches = false
     /// Judges the open connection.
     var watch = SilenceWatch()
     /// The bytes to send. `ClientLoop` takes them at the end of each turn.
@@ -196,6 +197,7 @@ package struct Link {
         watch.answered(at: now)
         offersTunnels = welcome.offersTunnels && !isTunnel
         offersBatches = welcome.offersBatches
+        offersTransactionBatches = welcome.offersTransactionBatches
         (wasWelcomed, wasSilent, isDetour, suspicions) = (true, false, false, 0)
         failures = 0
         problem = ""
@@ -260,5 +262,12 @@ package struct Link {
         guard !wasSilent, waited >= bound * 5 / 4 else { return .none }
         wasSilent = true
         return .bypass
+    }
+}
+
+extension Link {
+    /// Whether the node of the present connection accepts batches of this kind.
+    func offers(_ kind: RequestBatch.Kind) -> Bool {
+        offersBatches && (kind != .transactions || offersTransactionBatches)
     }
 }

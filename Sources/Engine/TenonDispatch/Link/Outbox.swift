@@ -3,8 +3,8 @@ internal import TenonWire
 
 /// The bytes that a link sends at the end of the turn.
 ///
-/// The small gets, and the small puts, for one tablet share a ``RequestBatch``. No request waits
-/// for a batch to fill.
+/// The small requests of one kind for one tablet share a ``RequestBatch``. No request waits for a
+/// batch to fill, and no write passes an earlier write to its tablet.
 struct Outbox {
     /// The number of batches that can be open together.
     private static let openMax = 32
@@ -29,14 +29,16 @@ struct Outbox {
     }
 
     private mutating func openBatch(_ kind: RequestBatch.Kind, _ header: RequestHeader) -> Int {
-        for place in 0..<openCount
-        where batches[place].header.tablet == header.tablet && batches[place].kind == kind {
+        for place in 0..<openCount where batches[place].header.tablet == header.tablet {
             let open = batches[place].header
-            if open.generation == header.generation, open.epoch == header.epoch,
-                open.keyspace == header.keyspace
-            {
-                return place
+            guard batches[place].kind.isWrite == kind.isWrite, open.generation == header.generation,
+                open.epoch == header.epoch, open.keyspace == header.keyspace
+            else { continue }
+            if batches[place].kind != kind {
+                batches[place].finish(into: &frames)
+                batches[place].kind = kind
             }
+            return place
         }
         if openCount == Self.openMax { closeBatches() }
         if openCount == batches.count { batches.append(RequestBatchBuilder(kind, header: header)) }
@@ -54,10 +56,10 @@ struct Outbox {
         openCount = 0
     }
 
-    /// Moves the collected puts for a tablet to ``frames``, so that a later write cannot pass them.
-    mutating func finishPuts(for tablet: TabletID) {
+    /// Moves the collected writes for a tablet to ``frames``, so that a later write cannot pass them.
+    mutating func finishWrites(for tablet: TabletID) {
         for place in 0..<openCount
-        where batches[place].header.tablet == tablet && batches[place].kind == .puts {
+        where batches[place].header.tablet == tablet && batches[place].kind.isWrite {
             batches[place].finish(into: &frames)
         }
     }

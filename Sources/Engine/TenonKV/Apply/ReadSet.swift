@@ -59,6 +59,13 @@ package final class ReadSet {
     /// The number of reads, with repetitions.
     package var count: Int { reads.count }
 
+    /// The first keys of the reads.
+    var upcomingKeys: UpcomingKeys {
+        var keys = UpcomingKeys(expecting: count)
+        for read in reads where !keys.isFull { keys.add(read: read.key) }
+        return keys
+    }
+
     // MARK: Before the apply
 
     /// Takes the blocks of a load. The next look-up releases them.
@@ -83,13 +90,22 @@ package final class ReadSet {
 
     /// Continues the look-ups. Returns the next blocks to load; nil if no block is missing.
     package func lookUp(in machine: StateMachine) -> BlockRead? {
+        lookUp(in: machine, missingMax: ReadSet.missingMax)
+    }
+
+    /// Continues the look-ups up to the first missing block. Returns whether all have finished.
+    package func findsAllInMemory(of machine: StateMachine) -> Bool {
+        lookUp(in: machine, missingMax: 1) == nil
+    }
+
+    private func lookUp(in machine: StateMachine, missingMax: Int) -> BlockRead? {
         flush = flush ?? machine.store.flushed?.index ?? .zero
         defer { loaded = nil }
         passKeysInMemory(of: machine)
         guard begun < reads.count || !unfinished.isEmpty else { return nil }
         var missing = BlockRead()
         var waiting: [LookUp] = []
-        while waiting.count < ReadSet.missingMax, var next = takeLookUp(in: machine) {
+        while waiting.count < missingMax, var next = takeLookUp(in: machine) {
             guard let read = finish(&next, in: machine.store) else { continue }
             missing.merge(read)
             waiting.append(next)
@@ -103,6 +119,7 @@ package final class ReadSet {
     private func passKeysInMemory(of machine: StateMachine) {
         guard begun < reads.count, unfinished.isEmpty, !machine.expiries.mayExist else { return }
         let (reads, store, bounds) = (reads, machine.store, machine.bounds)
+        if begun == 0, count >= UpcomingKeys.countMin { store.prefetch(upcomingKeys) }
         var (next, found) = (begun, 0)
         while next < reads.count {
             guard reads[next].purpose != .lifetime else {

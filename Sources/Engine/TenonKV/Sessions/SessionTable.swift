@@ -79,6 +79,7 @@ struct SessionTable {
             guard head < records.count, records[records.count - 1].sequence >= sequence else {
                 return records.count
             }
+            guard records[head].sequence < sequence else { return head }
             var (low, high) = (head, records.count - 1)
             while low < high {
                 let middle = (low + high) / 2
@@ -297,8 +298,10 @@ struct SessionTable {
     private mutating func raiseFloor(to newFloor: Timestamp) {
         guard newFloor > floor else { return }
         floor = newFloor
-        while let oldest = oldestRecord(), oldest.time < floor {
+        // Younger dead elements stay, because the rebuild of the heap removes them at less cost.
+        while let oldest = recordAges.first, oldest.time < floor {
             recordAges.removeFirst()
+            guard isLiving(record: oldest) else { continue }
             let place = clients[oldest.slot].place(of: SequenceNumber(oldest.low))
             removeRecord(at: place, client: oldest.slot)
         }
@@ -318,13 +321,13 @@ struct SessionTable {
     }
 
     private func isLiving(record element: SessionAge) -> Bool {
-        let client = clients[element.slot]
-        guard client.isLiving else { return false }
-        let place = client.place(of: SequenceNumber(element.low))
+        let slot = element.slot
+        guard clients[slot].isLiving else { return false }
+        let place = clients[slot].place(of: SequenceNumber(element.low))
         // Another client may use the slot now. After a merge, two records can share a version.
-        return place < client.records.count
-            && client.records[place].version.rawValue == element.high
-            && client.records[place].firstIssue == element.time
+        return place < clients[slot].records.count
+            && clients[slot].records[place].version.rawValue == element.high
+            && clients[slot].records[place].firstIssue == element.time
     }
 
     /// Returns the client that the table forgets next: its latest write is the oldest. An element

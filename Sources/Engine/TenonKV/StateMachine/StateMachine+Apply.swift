@@ -55,6 +55,7 @@ extension StateMachine {
         let batch = try checkedBatch(entry)
         logic = batch.clusterVersion
         sessions.advance(to: batch.base)
+        prefetchKeys(of: batch, reading: reads)
         var run = EntryRun(reads: reads)
         run.reserve(batch.count)
         return PausedEntry(

@@ -82,10 +82,10 @@ final class ClientRequests {
     {
         let members = batch.members
         let bytes = batch.members.countedBytes
-        var whole = WholeBatch(batch: batch, client: client)
+        var whole = WholeBatch(batch, of: client)
         guard gate.hasMemory(for: members.count, bytes: bytes, of: client),
             let tablet = try? findTablet(for: &whole), (try? check(&whole, at: tablet)) != nil,
-            !whole.isWrite || tablet.makeRoom(for: batch),
+            !whole.isWrite || tablet.makeRoom(for: batch, reading: whole.reads),
             let ticket = gate.admission.start(batch, of: client)
         else { return false }
         var waiter = client.began(members[0].id, count: members.count, bytes: bytes, now: now)
@@ -98,7 +98,7 @@ final class ClientRequests {
         if configuration.balanceAboveRate > 0 { loads.count(batch, on: tablet, now: now) }
         if whole.isWrite {
             space.accept(members.payloadBytes)
-            tablet.submit(batch, for: waiter, now: now)
+            tablet.submit(batch, reading: whole.reads, for: waiter, now: now)
         } else {
             let timeout = members.reduce(TimeSpan.zero) { max($0, $1.timeout) }
             tablet.submit(.batch(batch.body), .none, for: waiter, deadline: now + timeout, now: now)

@@ -11,10 +11,17 @@ import TenonWire
 struct WholeBatch: Arrival {
     let batch: RequestBatch
     let client: ClientConnection
+    /// The keys that the checked commands read when they are applied.
+    private(set) var reads = BatchReads()
+
+    init(_ batch: RequestBatch, of client: ClientConnection) {
+        self.batch = batch
+        self.client = client
+    }
 
     var header: RequestHeader { batch.header }
     var clusterVersion: ClusterVersion { .oldestLive }
-    var isWrite: Bool { batch.kind == .puts }
+    var isWrite: Bool { batch.kind.isWrite }
     var isForData: Bool { true }
     var isGet: Bool { !isWrite }
 
@@ -28,7 +35,7 @@ struct WholeBatch: Arrival {
                 || isPlanted(.batchSkipsRules))
     }
 
-    /// Gets and puts always need a tablet.
+    /// Gets and writes always need a tablet.
     func checkDestination(_ requests: ClientRequests) {}
 
     func checkKeyspace(of tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
@@ -40,14 +47,20 @@ struct WholeBatch: Arrival {
         try require(tablet.servesAsLeader && (!isWrite || tablet.takesWritesAtOnce))
     }
 
-    /// Without safeguards, a plain put gets no terms and keeps no lifetime.
-    func checkCommand(for tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
+    /// Without safeguards, a command gets no terms.
+    mutating func checkCommand(for tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
+        // The node would have to rewrite the additions.
+        try require(batch.kind == .puts || !requests.awaitsSafeDefaults)
         let bounds = tablet.bounds
         for member in batch.members {
             let command = batch.body[member.payload]
-            guard let checked = try? StateMachine.validate(command, bounds: bounds),
-                checked.keysRead.isEmpty
-            else { throw .divided }
+            guard let checked = try? StateMachine.validate(command, bounds: bounds) else {
+                throw .divided
+            }
+            // The audit log records each range deletion.
+            try require(!checked.deletesRange || isPlanted(.batchHidesRangeDeletion))
+            try require(!checked.keepsLifetime || tablet.adoptionRefusal(of: checked) == nil)
+            reads.append(checked.keysRead)
             if isPlanted(.batchChecksFirstPut) { return }
         }
     }
@@ -56,7 +69,7 @@ struct WholeBatch: Arrival {
         try require(requests.space.isAmple(for: batch.members.payloadBytes, on: tablet))
     }
 
-    /// A plain put has no participants.
+    /// Only a prepare has participants.
     func checkParticipants(beside tablet: Tablet, _ requests: ClientRequests) {}
 
     func checkQuotas(of tablet: Tablet, _ requests: ClientRequests) throws(Stop) {

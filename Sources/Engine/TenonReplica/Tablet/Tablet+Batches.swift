@@ -16,14 +16,21 @@ extension Tablet {
     /// cold cache, each of these look-ups would be in vain.
     private static let batchMissesMax = 8
 
-    /// Returns the common answer of applied puts; nil if they need single answers.
+    /// The most bytes of values that a transaction returns in a common answer: a few sums. The gate
+    /// decides whether the client has memory for more.
+    private static let batchResultBytesMax = 64
+
+    /// Returns the common answer of applied writes; nil if they need single answers.
     ///
-    /// - Parameter first: the version of the first put's command.
+    /// - Parameter first: the version of the first command.
     func commonAnswer(to waiter: RequestWaiter, _ outcomes: ArraySlice<Outcome>, first: Timestamp)
         -> Answer?
     {
         guard let members = waiter.members, !waiter.meter.wantsDetails(of: waiter) else {
             return nil
+        }
+        guard waiter.kind == .put else {
+            return commonAnswer(toTransactions: members, outcomes, first: first)
         }
         var writer = AnswerBatch.begin(.puts, of: id, at: first, capacity: 8 * members.count)
         for index in members.indices {
@@ -36,12 +43,28 @@ extension Tablet {
         return .document(Bytes(writer.take()))
     }
 
+    private func commonAnswer(
+        toTransactions members: [RequestBatch.Member], _ outcomes: ArraySlice<Outcome>,
+        first: Timestamp
+    ) -> Answer? {
+        var writer = AnswerBatch.begin(
+            .transactions, of: id, at: first, capacity: 32 * members.count)
+        for (member, outcome) in zip(members, outcomes) {
+            guard case .transaction = outcome, outcome.valueBytes <= Tablet.batchResultBytesMax
+            else { return nil }
+            writer.identifier(member.id)
+            outcome.encode(to: &writer)
+        }
+        return .document(Bytes(writer.take()))
+    }
+
     /// Looks up confirmed gets, whose keys are in `body`. A get that fails or must wait leaves the
     /// batch, and continues as a single read.
     ///
     /// - Returns: the answer to the gets that remain in `read`; nil if none remains.
     func lookUpBatch(_ read: inout PendingRead, keysIn body: Bytes) -> Answer? {
         let members = read.waiter.members ?? []
+        prefetch(members, keysIn: body)
         let blocks = noBlocks
         let isSlow = read.waiter.meter.wantsDetails(of: read.waiter)
         let hasLocks = machine.hasOpenTransactions
@@ -72,5 +95,12 @@ extension Tablet {
             read.waiter.keep(kept)
         }
         return .document(Bytes(writer.take()))
+    }
+
+    private func prefetch(_ gets: [RequestBatch.Member], keysIn body: Bytes) {
+        guard gets.count >= UpcomingKeys.countMin else { return }
+        var keys = UpcomingKeys(expecting: gets.count)
+        for get in gets { keys.add(read: body[get.payload]) }
+        store.prefetch(keys)
     }
 }

@@ -50,11 +50,12 @@ struct EntryDraft {
     /// Whether the draft must close before it accepts a command of `bytes`.
     @inline(__always)
     func isFull(for bytes: Int, readsKeys: Bool) -> Bool {
-        !commands.accepts(bytes: bytes)
-            || readsKeys
-                && (reads.count >= EntryDraft.keysReadMax
-                    || reads.bytes >= EntryDraft.factBytesMax
-                    || reads.answerBytes >= EntryDraft.valueBytesMax)
+        !commands.accepts(bytes: bytes) || readsKeys && readsEnough
+    }
+
+    private var readsEnough: Bool {
+        reads.count >= EntryDraft.keysReadMax || reads.bytes >= EntryDraft.factBytesMax
+            || reads.answerBytes >= EntryDraft.valueBytesMax
     }
 
     /// Adds a command that was checked against the key range of `generation`.
@@ -65,13 +66,14 @@ struct EntryDraft {
         commands.append(command)
     }
 
-    /// Whether the draft has space for all puts of a batch.
-    func accepts(_ batch: RequestBatch) -> Bool {
+    /// Whether the draft has space for all writes of a batch.
+    func accepts(_ batch: RequestBatch, readsKeys: Bool) -> Bool {
         commands.count + batch.members.count <= Limits.entryCommandsMax
             && commands.byteCount + batch.body.count <= Limits.entryBytesMax
+            && !(readsKeys && readsEnough)
     }
 
-    /// Adds the puts of a batch that were checked against the key range of `generation`.
+    /// Adds the writes of a batch that were checked against the key range of `generation`.
     mutating func append(
         _ batch: RequestBatch, for waiter: RequestWaiter, checkedFor generation: Generation
     ) {
@@ -87,7 +89,7 @@ struct EntryDraft {
         waiters.append(waiter)
     }
 
-    /// Adds the reads of the last command, which lack no block.
+    /// Adds the reads of the last command or batch, which lack no block.
     func append(_ found: ReadSet) {
         precondition(!commands.isEmpty, "\(found.count) keys that no command reads")
         reads.formUnion(found)

@@ -22,7 +22,7 @@ package import TenonWire
 /// whereas a later refusal leaves its outcome unknown. Blocks are loaded last, so that no write
 /// keeps them in memory while it waits for links, locks or space.
 ///
-/// The puts of a batch enter the last stage together, but only if none of them would wait.
+/// The writes of a batch enter the last stage together, but only if none of them would wait.
 extension Tablet {
     /// Takes a write that has passed the checks of the node.
     package func submit(
@@ -158,19 +158,33 @@ extension Tablet {
         !isWitness && pending.gate.isOpen && !mayMeetLocks && pending.held.isEmpty && mayWrite
     }
 
-    /// Adds the puts of a batch to the next entry. ``makeRoom(for:)`` has accepted them.
-    package func submit(_ batch: RequestBatch, for waiter: RequestWaiter, now: Instant) {
+    /// Adds the writes of a batch to the next entry. ``makeRoom(for:reading:)`` has accepted them.
+    ///
+    /// If one of them needs the disk, they continue one by one, so that the others do not wait.
+    package func submit(
+        _ batch: RequestBatch, reading reads: BatchReads, for waiter: RequestWaiter, now: Instant
+    ) {
         let bytes = batch.members.payloadBytes
         let hasPassed = pending.gate.admits(bytes, of: waiter.client.id, now: now)
-        precondition(hasPassed, "\(bytes) B of puts pass the closed gate of tablet \(id)")
+        precondition(hasPassed, "\(bytes) B of writes pass the closed gate of tablet \(id)")
         store.noteWrite(bytes: bytes)
+        let found = reads.isEmpty ? nil : reads.findInMemory(of: machine)
+        guard reads.isEmpty || found != nil else {
+            for (member, keys) in zip(batch.members, reads.byCommand) {
+                awaitBlocks(
+                    batch.body[member.payload], reading: keys, for: waiter.single(member),
+                    into: &requestOutput)
+            }
+            return
+        }
         pending.draft.append(batch, for: waiter, checkedFor: generation)
+        if let found { pending.draft.append(found) }
     }
 
     /// Closes the next entry if a batch does not fit into it. Returns whether the batch fits now.
-    package func makeRoom(for batch: RequestBatch) -> Bool {
-        if pending.draft.accepts(batch) { return true }
+    package func makeRoom(for batch: RequestBatch, reading reads: BatchReads) -> Bool {
+        if pending.draft.accepts(batch, readsKeys: !reads.isEmpty) { return true }
         closeEntry(at: times.agreed, into: &requestOutput)
-        return pending.draft.accepts(batch)
+        return pending.draft.accepts(batch, readsKeys: !reads.isEmpty)
     }
 }

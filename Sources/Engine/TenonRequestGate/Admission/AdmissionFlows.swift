@@ -107,7 +107,7 @@ struct AdmissionFlows<Item> {
     mutating func start(_ cost: Int, in place: Int) -> AdmissionTicket {
         all[place].running += cost
         running += cost
-        return AdmissionTicket(flow: UInt16(place), period: period, cost: UInt8(cost))
+        return AdmissionTicket(flow: UInt16(place), period: period, cost: UInt16(cost))
     }
 
     /// Ends a running request.

@@ -59,8 +59,9 @@ package final class RequestAdmission {
 
     /// Starts all requests of a batch; nil if they must take their turns one by one.
     package func start(_ batch: RequestBatch, of client: ClientConnection) -> AdmissionTicket? {
-        let flow = flow(of: client.account, in: batch.header.keyspace, isWrite: batch.kind == .puts)
-        return queues.start(together: batch.members.count, in: flow)
+        let flow = flow(of: client.account, in: batch.header.keyspace, isWrite: batch.kind.isWrite)
+        let cost = batch.members.cost(areTransactions: batch.kind == .transactions)
+        return queues.start(together: cost, in: flow)
     }
 
     /// Lets a request wait for its turn. Returns the excess if the wait would be too long.
@@ -205,9 +206,8 @@ extension RequestBody {
         switch self {
         case .get, .lifetime: return 1
         case .write(let command):
-            // The size shows the steps without decoding. An addition has 29 bytes and its key.
-            let hasSteps = command.count >= 256 && RequestKind(self) == .txn
-            extra = command.count / 4_096 + (hasSteps ? min(64, command.count / 24) : 0)
+            return AdmissionTicket.cost(
+                ofBytes: command.count, isTransaction: RequestKind(self) == .txn)
         // Reads cost as much as in the turn of their tablet (``PendingRead/cost``).
         case .getMany(let keys, _, _): extra = max(0, keys.count - 1)
         case .scan(let scan): extra = max(0, scan.limit) / 16

@@ -1,3 +1,4 @@
+internal import CTenon
 internal import Glibc
 internal import TenonCore
 
@@ -109,6 +110,12 @@ internal import TenonCore
             count &+= number < bound ? 1 : 0
         }
         return count
+    }
+
+    /// Begins to load the 64 bytes from `offset` on into the processor's cache.
+    func prefetch(at offset: Int) {
+        unsafe ctenon_prefetch(base + offset)
+        unsafe ctenon_prefetch(base + min(offset + 63, count))
     }
 
     /// The bytes of `range`. The pointer is valid until the next `allocate`.

@@ -74,6 +74,9 @@ struct EntryArena: ~Copyable {
 
     // MARK: Reading
 
+    /// Begins to load the fields of an entry, and the start of its key, into the processor's cache.
+    func prefetch(_ entry: Int) { arena.prefetch(at: entry) }
+
     func hasKey(_ entry: Int, _ wanted: StoreKey) -> Bool {
         let own = unsafe key(of: entry)
         guard unsafe own[0] == wanted.space.rawValue else { return false }

@@ -1,3 +1,4 @@
+internal import CTenon
 internal import TenonCore
 
 /// A hash table from the keys of a memtable to offsets of entries.
@@ -24,6 +25,13 @@ struct KeyIndex: ~Copyable {
         let found = place(hash) { $0 >> 32 == UInt64(hash) && hasKey(Int($0 & 0xFFFF_FFFF)) }
         guard let found, slots[found] != 0 else { return nil }
         return Int(slots[found] & 0xFFFF_FFFF)
+    }
+
+    /// Begins to load the first slot for `hash` into the processor's cache.
+    func prefetch(_ hash: UInt32) {
+        unsafe slots.withUnsafeBufferPointer { all in
+            unsafe ctenon_prefetch(all.baseAddress?.advanced(by: Int(hash) & (all.count - 1)))
+        }
     }
 
     /// Adds the entry of a new key.

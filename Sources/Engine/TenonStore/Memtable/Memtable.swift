@@ -178,6 +178,9 @@ final class Memtable: @unchecked Sendable {
         return UnflushedEntry(entry, in: chains.tree.entries, of: self)
     }
 
+    /// Prepares the look-ups and the writes of `keys`.
+    func prefetch(_ keys: UpcomingKeys) { chains.prefetch(keys) }
+
     /// Calls `body` with the value of the entry at an offset. `body` does not write.
     func withValue<Result>(at entry: Int, _ body: (UnsafeRawBufferPointer) -> Result) -> Result {
         unsafe body(chains.tree.entries.value(of: entry))

@@ -85,6 +85,19 @@ struct VersionChains: ~Copyable {
         return tree.entries.link(of: anchor)
     }
 
+    /// Loads the memory that look-ups of these keys will read into the processor's cache.
+    ///
+    /// A look-up follows three links, and each usually misses the cache. Here, each step begins for
+    /// all keys before the next step, so the processor waits for many of them at once.
+    func prefetch(_ keys: UpcomingKeys) {
+        for hash in keys.hashes { index.prefetch(hash) }
+        // A comparison of the key would wait for the entry. A wrong entry only wastes a load.
+        let anchors = keys.hashes.compactMap { index.entry($0) { _ in true } }
+        for anchor in anchors { tree.entries.prefetch(anchor) }
+        guard keys.areRead else { return }
+        for anchor in anchors { tree.entries.prefetch(tree.entries.link(of: anchor)) }
+    }
+
     private func newestAnchor(of key: StoreKey, _ hash: UInt32) -> Int? {
         let found = index.entry(hash) { tree.entries.hasKey($0, key) }
         if found != nil || index.isComplete { return found }

@@ -16,7 +16,7 @@ struct OpenAttempts {
             if frame.kind == .request, case .write? = try? Request(from: frame.body).body {
                 counts[frame.id, default: 0] += 1
             } else if frame.kind == .requestBatch, let batch = try? RequestBatch(from: frame.body),
-                batch.kind == .puts
+                batch.kind.isWrite
             {
                 for member in batch.members { counts[member.id, default: 0] += 1 }
             }

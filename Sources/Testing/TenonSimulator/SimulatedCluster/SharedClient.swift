@@ -2,7 +2,7 @@ internal import TenonCore
 internal import TenonDispatch
 internal import TenonWire
 
-/// One ``Dispatch`` for the plain gets and puts of all workloads, as in a program with many tasks.
+/// One ``Dispatch`` for the small requests of all workloads, as in a program with many tasks.
 ///
 /// Its turns are long, so that calls meet in batches although the load is light (Rule Q8).
 final class SharedClient {
@@ -19,7 +19,8 @@ final class SharedClient {
 
     /// Whether a call can join a batch, and has the time to wait for the next turn.
     func takes(_ call: Call, within timeout: TimeSpan) -> Bool {
-        call.suitsBatch && call.firstLink == nil && timeout > turn * 2 && !cluster.areClientsPatient
+        call.batchKind != nil && call.firstLink == nil && timeout > turn * 2
+            && !cluster.areClientsPatient
     }
 
     /// Starts a call in the next turn.

@@ -6,7 +6,7 @@ extension SimulatedCluster {
     /// connection ends after the timeout of the header.
     ///
     /// - Parameters:
-    ///   - bodies: only gets, or only puts.
+    ///   - bodies: only gets, only puts, or only transactions.
     ///   - receive: gets the place of a request in the batch, and its answer.
     func send(
         batch bodies: [RequestBody], _ header: RequestHeader, to process: SimulatedProcess,
@@ -17,7 +17,9 @@ extension SimulatedCluster {
             let payload: Bytes
             switch body {
             case .get(let key, _, _): payload = key
-            case .write(let command): (payload, builder.kind) = (command, .puts)
+            case .write(let command):
+                payload = command
+                builder.kind = RequestKind(body) == .txn ? .transactions : .puts
             default: preconditionFailure("\(body) fits into no batch")
             }
             let id = RequestID(UInt64(place) + 1)
