@@ -23,43 +23,77 @@ struct TupleCodec {
     /// Integers with this number of bytes or more state their length in a further byte.
     private static let longInteger = 9
 
+    /// The size that most keys do not exceed, in bytes.
+    private static let usualKeyBytes = 56
+
     private let bytes: Bytes
     private var place = 0
 
     // MARK: Encoding
 
-    static func encode(_ parts: [TupleKey.Part]) -> [UInt8] { parts.flatMap(encode) }
+    static func encode(_ parts: [TupleKey.Part]) -> [UInt8] {
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(usualKeyBytes)
+        for part in parts { encode(part, to: &bytes) }
+        return bytes
+    }
 
-    private static func encode(_ part: TupleKey.Part) -> [UInt8] {
+    private static func encode(_ part: TupleKey.Part, to bytes: inout [UInt8]) {
         switch part {
-        case .null: [Code.null]
-        case .bytes(let bytes): [Code.bytes] + escaped(bytes.array)
-        case .text(let text): [Code.text] + escaped(Array(text.utf8))
+        case .null: bytes.append(Code.null)
+        case .bytes(let content): append(Code.bytes, escaping: content.array, to: &bytes)
+        case .text(let text): append(Code.text, escaping: text.utf8, to: &bytes)
         case .tuple(let key):
-            [Code.tuple] + key.parts.flatMap { $0 == .null ? [0, Code.escape] : encode($0) } + [0]
-        case .integer(let number): encode(number)
+            bytes.append(Code.tuple)
+            for inner in key.parts {
+                encode(inner, to: &bytes)
+                if inner == .null { bytes.append(Code.escape) }
+            }
+            bytes.append(0)
+        case .integer(let number): encode(number, to: &bytes)
         case .double(let number):
-            [Code.double] + bigEndian(number.bitPattern ^ (number.sign == .minus ? .max : 1 << 63))
-        case .bool(let isTrue): [isTrue ? Code.yes : Code.no]
-        case .uuid(let bits): [Code.uuid] + bigEndian(bits)
+            bytes.append(Code.double)
+            append(number.bitPattern ^ (number.sign == .minus ? .max : 1 << 63), to: &bytes)
+        case .bool(let isTrue): bytes.append(isTrue ? Code.yes : Code.no)
+        case .uuid(let bits):
+            bytes.append(Code.uuid)
+            append(bits, to: &bytes)
         case .stamp(let version, let tieBreaker):
-            [AppendedKey.mark] + bigEndian(version.rawValue) + bigEndian(tieBreaker)
+            bytes.append(AppendedKey.mark)
+            append(version.rawValue, to: &bytes)
+            append(tieBreaker, to: &bytes)
         }
     }
 
-    private static func encode(_ number: Int128) -> [UInt8] {
-        let digits = [UInt8](bigEndian(number.magnitude).drop { $0 == 0 })
-        let body = digits.count < longInteger ? digits : [UInt8(digits.count)] + digits
-        let step = UInt8(min(digits.count, longInteger))
-        return number < 0 ? [Code.zero - step] + body.map(~) : [Code.zero + step] + body
+    /// A negative number has the complements of its length and its digits.
+    private static func encode(_ number: Int128, to bytes: inout [UInt8]) {
+        let count = 16 - number.magnitude.leadingZeroBitCount / 8
+        let step = UInt8(min(count, longInteger))
+        let isNegative = number < 0
+        bytes.append(isNegative ? Code.zero - step : Code.zero + step)
+        if count >= longInteger { bytes.append(isNegative ? ~UInt8(count) : UInt8(count)) }
+        append(isNegative ? ~number.magnitude : number.magnitude, digits: count, to: &bytes)
     }
 
-    private static func escaped(_ bytes: [UInt8]) -> [UInt8] {
-        (bytes.contains(0) ? bytes.flatMap { $0 == 0 ? [0, Code.escape] : [$0] } : bytes) + [0]
+    private static func append(
+        _ code: UInt8, escaping content: some Collection<UInt8>, to bytes: inout [UInt8]
+    ) {
+        bytes.append(code)
+        if content.contains(0) {
+            bytes += content.flatMap { $0 == 0 ? [0, Code.escape] : [$0] }
+        } else {
+            bytes += content
+        }
+        bytes.append(0)
     }
 
-    private static func bigEndian<Number: FixedWidthInteger>(_ number: Number) -> [UInt8] {
-        (0..<Number.bitWidth / 8).reversed().map { UInt8(truncatingIfNeeded: number >> (8 * $0)) }
+    /// Appends the lowest bytes of a number, the highest of them first.
+    private static func append<Number: FixedWidthInteger>(
+        _ number: Number, digits: Int = Number.bitWidth / 8, to bytes: inout [UInt8]
+    ) {
+        for place in (0..<digits).reversed() {
+            bytes.append(UInt8(truncatingIfNeeded: number >> (8 * place)))
+        }
     }
 
     // MARK: Decoding
@@ -110,7 +144,7 @@ struct TupleCodec {
         if count == Self.longInteger { count = number(1, flipping: flip).map(Int.init) ?? .max }
         guard count <= 16, let magnitude = number(count, flipping: flip) else { return nil }
         let value = Int128(truncatingIfNeeded: flip == 0 ? magnitude : 0 &- magnitude)
-        return Bytes(Self.encode(value)) == bytes[start..<place] ? value : nil
+        return Bytes(Self.encode([.integer(value)])) == bytes[start..<place] ? value : nil
     }
 
     private mutating func number(_ count: Int, flipping flip: UInt8 = 0) -> UInt128? {

@@ -101,6 +101,7 @@ package final class ReadSet {
     private func lookUp(in machine: StateMachine, missingMax: Int) -> BlockRead? {
         flush = flush ?? machine.store.flushed?.index ?? .zero
         defer { loaded = nil }
+        if begun == 0, count >= UpcomingKeys.countMin { machine.store.prefetch(upcomingKeys) }
         passKeysInMemory(of: machine)
         guard begun < reads.count || !unfinished.isEmpty else { return nil }
         var missing = BlockRead()
@@ -119,7 +120,6 @@ package final class ReadSet {
     private func passKeysInMemory(of machine: StateMachine) {
         guard begun < reads.count, unfinished.isEmpty, !machine.expiries.mayExist else { return }
         let (reads, store, bounds) = (reads, machine.store, machine.bounds)
-        if begun == 0, count >= UpcomingKeys.countMin { store.prefetch(upcomingKeys) }
         var (next, found) = (begun, 0)
         while next < reads.count {
             guard reads[next].purpose != .lifetime else {
