@@ -24,7 +24,8 @@ package struct RoundTrips: Sendable {
         return TimeSpan(nanoseconds: min(span, spanMax).nanoseconds - allowance.nanoseconds)
     }
 
-    var isEmpty: Bool { entries.isEmpty }
+    /// Whether all nodes are near.
+    package var isEmpty: Bool { entries.isEmpty }
 
     /// The round trip to a node; zero if the node is near or unknown.
     package subscript(node: NodeID) -> TimeSpan { entries.first { $0.node == node }?.span ?? .zero }

@@ -258,6 +258,9 @@ struct PendingReads {
 
     mutating func awaitLocks(_ read: PendingRead) { awaitingLocks.append(read) }
 
+    /// Whether a read waits for the end of a transaction.
+    var hasLocked: Bool { !awaitingLocks.isEmpty }
+
     /// Lets all reads that wait for locks try again, because a transaction has ended.
     mutating func retryLocked() {
         for read in exchange(&awaitingLocks, with: []) { insert(read, at: .zero) }

@@ -81,8 +81,7 @@ extension Tablet {
     /// Whether the tablet has work that the next turn can do, without a further event or deadline.
     var hasWork: Bool {
         raft.hasReady || reads.hasGathered
-            || (!pending.draft.isEmpty && servesAsLeader && times.agreed != nil
-                && split.proposed == nil)
+            || (isDraftDue && servesAsLeader && times.agreed != nil && split.proposed == nil)
             || (!applying.isPaused && reads.hasServable(applied: machine.appliedIndex))
     }
 

@@ -134,7 +134,7 @@ extension Tablet {
         // Writes that have waited come first, so that they share the entry of this turn.
         continueTransactions(now: now, into: &output)
         if !pending.held.isEmpty { releaseHeldWrites(into: &output) }
-        if !pending.draft.isEmpty { closeEntry(at: turn.time, into: &output) }
+        if isDraftDue { closeEntry(at: turn.time, into: &output) }
         startReads(now: now)
 
         noteLinks(of: node)
@@ -158,7 +158,7 @@ extension Tablet {
         }
         // A new leader proposes writes only after it has applied its no-op. The calls above may
         // have applied the no-op.
-        if !pending.draft.isEmpty { closeEntry(at: time, into: &output) }
+        if isDraftDue { closeEntry(at: time, into: &output) }
         if raft.hasReady { output.wantsTurn = true }
         guard hasChores else { return }
         startStoreWork(now: now, into: &output)

@@ -20,7 +20,8 @@ extension Tablet {
             message, lastVersion: machine.lastVersion,
             isPastVoting: message.header.map(machine.isPastVoting)
                 ?? machine.hasVoted(on: message.name.id), now: now)
-        return isNewLeader || transactions.lead?.votes.hasResults == true
+        return isNewLeader || transactions.lead?.votes.hasMessages == true
+            || !transactions.pace.isWaiting && transactions.lead?.votes.hasSteps == true
     }
 
     /// Starts the exchange when this replica begins to serve as the leader, and drops the exchange
@@ -31,6 +32,7 @@ extension Tablet {
         guard transactions.lead?.term != term else { return false }
         transactions.ending = SlotTable()
         transactions.proposed = ProposedLocks()
+        transactions.pace = ProposalPace()
         transactions.closing = ClosingPools()
         transactions.due = DueValues()
         if !exchange(&transactions.pauses, with: WritePauses()).isIdle { reads.retryLocked() }
@@ -88,14 +90,31 @@ extension Tablet {
         followLeadership(now: now)
         guard transactions.hasLeaderWork else { return }
         transactions.lead?.votes.runRound(now: now, lag: raft.roundTrips.longestLag)
-        proposeSteps()
+        transactions.pace.follow(factsForPace, now: now)
+        if !transactions.pace.isWaiting { proposeSteps() }
         continueSplitPause(now: now, into: &output)
         continuePauses(now: now)
         releaseLockedWrites(into: &output)
-        if transactions.lead?.votes.hasMessages == true {
-            output.transactionMessages += transactions.lead?.votes.takeMessages() ?? []
+        guard let messages = transactions.lead?.votes.takeMessages() else { return }
+        if output.transactionMessages.isEmpty {
+            output.transactionMessages = messages
+        } else {
+            output.transactionMessages += messages
         }
     }
+
+    private var factsForPace: ProposalPace.Facts {
+        ProposalPace.Facts(
+            transactionCount: transactions.lead?.votes.count ?? 0,
+            hasSteps: transactions.lead?.votes.hasSteps == true, draftBytes: pending.draft.bytes,
+            isReplicating: raft.lastPosition.index > raft.commit,
+            areLocksAwaited: !transactions.queue.isEmpty || reads.hasLocked
+                || transactions.splitPause.until != nil || !transactions.pauses.isEmpty,
+            isNear: raft.roundTrips.isEmpty)
+    }
+
+    /// Whether writes are ready for the next entry, and do not wait for the ``ProposalPace``.
+    var isDraftDue: Bool { !pending.draft.isEmpty && !transactions.pace.isWaiting }
 
     /// Proposes the decided steps. A commit gets a version above its decision, so no later write of
     /// the tablet comes before the transaction.
@@ -154,7 +173,8 @@ extension Tablet {
 
     /// The time of the next work for transactions that no event starts; nil if there is none.
     var transactionDeadline: Instant? {
-        let round = transactions.lead?.votes.nextRound
+        var round = transactions.lead?.votes.nextRound
+        if let end = transactions.pace.until { round = min(round ?? end, end) }
         guard transactions.splitPause.until != nil || !transactions.pauses.isIdle else {
             return round
         }

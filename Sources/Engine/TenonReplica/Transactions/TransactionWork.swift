@@ -13,6 +13,7 @@ struct TransactionWork {
     /// The open transactions whose commit or abort is in the log, but not applied yet. A write that
     /// is proposed now finds their keys free.
     var ending = SlotTable<TransactionID, Void>()
+    var pace = ProposalPace()
     var splitPause = SplitPause()
     var pauses = WritePauses()
     /// Kept by every replica, for stale reads and watches.
@@ -22,7 +23,7 @@ struct TransactionWork {
     var hasLeaderWork: Bool {
         guard let isIdle = lead?.votes.isIdle else { return false }
         return !isIdle || queue.needsCheck || splitPause.until != nil || !proposed.isEmpty
-            || !pauses.isIdle
+            || !pauses.isIdle || pace.isWaiting
     }
 }
 

@@ -66,10 +66,11 @@ struct VoteExchange {
     }
 
     var hasMessages: Bool { !messages.isEmpty }
-    /// Whether there is something to propose or to send.
-    var hasResults: Bool { !steps.isEmpty || !messages.isEmpty }
+    var hasSteps: Bool { !steps.isEmpty }
+    /// The number of open transactions, and of commits that another participant may lack.
+    var count: Int { tallies.count }
     /// Whether there is nothing to repeat, to propose or to send.
-    var isIdle: Bool { tallies.isEmpty && settled.isEmpty && !hasResults }
+    var isIdle: Bool { tallies.isEmpty && settled.isEmpty && !hasSteps && !hasMessages }
 
     /// The time of the next call of ``runRound(now:lag:)``; nil without work.
     var nextRound: Instant? {

@@ -1,0 +1,45 @@
+import TenonCore
+
+/// Lets the prepares and the commits of a busy leader share their rounds of replication.
+///
+/// A round costs each replica messages, a log record and a visit, however few commands it has. So
+/// new writes wait for the commit of the previous round, and steps wait for new writes. No outcome
+/// depends on the pace, because a wait acts like a slower network.
+struct ProposalPace {
+    /// The state of a leader during a visit.
+    struct Facts {
+        /// The transactions that are open, or whose commit another participant may lack.
+        var transactionCount: Int
+        var hasSteps: Bool
+        /// The size of the writes that are ready for the next entry.
+        var draftBytes: Int
+        /// Whether an entry waits for its commit.
+        var isReplicating: Bool
+        /// Whether a request or a split waits for the end of a transaction.
+        var areLocksAwaited: Bool
+        /// Whether a round takes so little time that the next one can wait for it.
+        var isNear: Bool
+    }
+
+    /// The longest wait.
+    static let waitMax = TimeSpan.milliseconds(10)
+    /// The number of transactions from which further writes are likely to come soon.
+    static let busyMin = 8
+    /// The size of the writes from which they are worth a round of their own.
+    static let bulkBytes = 32 << 10
+
+    /// The latest end of the present wait; nil if the leader proposes at once.
+    private(set) var until: Instant?
+
+    var isWaiting: Bool { until != nil }
+
+    /// Begins, continues or ends the wait.
+    mutating func follow(_ facts: Facts, now: Instant) {
+        let mayWait =
+            facts.transactionCount >= Self.busyMin && facts.isNear && !facts.areLocksAwaited
+            && facts.draftBytes < Self.bulkBytes
+        let wantsWait = facts.draftBytes > 0 ? facts.isReplicating : facts.hasSteps
+        let end = until ?? now + Self.waitMax
+        until = mayWait && wantsWait && now < end ? end : nil
+    }
+}
