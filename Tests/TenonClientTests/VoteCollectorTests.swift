@@ -14,7 +14,7 @@ struct VoteCollectorTests {
 
     private func yes(_ place: Int) -> CallResult {
         let vote = Vote(
-            tablet: participants[place].tablet, among: participants,
+            tablet: participants[place].tablet, among: Participants(participants),
             Decision(version: Timestamp(5), succeeded: true),
             results: [Vote.Result(place: UInt16(place), result: .value(nil))])
         return answer(.voted(vote))

@@ -5,7 +5,7 @@ import Testing
 @Suite struct AdjustingPrepareTests {
     private func command(_ part: Transaction, _ header: TransactionHeader) -> Command {
         let prepare = Prepare(
-            age: header.age, participants: header.participants, part: part,
+            age: header.age, participants: Array(header.participants), part: part,
             places: part.allSteps.indices.map { UInt16(300 + $0) })
         return Command(operation: .step(.prepare(prepare)), session: header.session)
     }

@@ -125,7 +125,7 @@ private struct RandomCommands {
         return Prepare(
             age: header.age,
             participants: happens(oneIn: 20)
-                ? [stranger, header.participants[1]] : header.participants,
+                ? [stranger, header.participants[1]] : Array(header.participants),
             part: part, places: part.allSteps.indices.map { UInt16(3 * $0) })
     }
 

@@ -8,7 +8,8 @@ extension TabletHarness {
     /// The header of the transaction with this sequence number.
     func header(_ sequence: UInt64, mark: UInt64 = 0) -> TransactionHeader {
         TransactionHeader(
-            session(sequence, mark: mark), age: Timestamp(1), participants: Self.participants)
+            session(sequence, mark: mark), age: Timestamp(1),
+            participants: Participants(Self.participants))
     }
 
     private func session(_ sequence: UInt64, mark: UInt64) -> Session {
@@ -180,7 +181,7 @@ extension Outcome {
             conditions: [], then: [.add(Addition(key: "a", amount: -1))],
             else: [.putExpiring(key: "a", value: "1", lifetime: .seconds(1))])
         let prepare = Prepare(
-            age: .zero, participants: header.participants, part: part, places: [3, 9])
+            age: .zero, participants: Array(header.participants), part: part, places: [3, 9])
         let expiry = Expiry(due: .zero, recordedAt: .zero, place: 1, key: "a", version: .zero)
         let steps: [CommitStep] = [
             .prepare(prepare), .commit(header.id, Decision(version: Timestamp(7), succeeded: true)),

@@ -28,7 +28,7 @@ import Testing
         Session(
             client: ClientID(high: 1, low: 1), sequence: SequenceNumber(1), firstIssue: .zero,
             lowWaterMark: SequenceNumber(0)), age: .zero,
-        participants: tablets.map { Participant(tablet: $0, generation: .first) })
+        participants: Participants(tablets.map { Participant(tablet: $0, generation: .first) }))
     private let commit = Decision(version: Timestamp(12), succeeded: true)
 
     private func vote(_ place: Int) -> Decision {

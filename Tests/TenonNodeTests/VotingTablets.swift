@@ -30,7 +30,8 @@ struct VotingTablets {
         let tablets = (0..<count).map { TabletID(UInt64($0 + 2)) }
         header = TransactionHeader(
             session, age: .zero,
-            participants: tablets.map { Participant(tablet: $0, generation: generation) })
+            participants: Participants(
+                tablets.map { Participant(tablet: $0, generation: generation) }))
         stages = tablets.map { _ in .unasked }
         leaders = tablets.map { VoteExchange(tablet: $0, now: .zero) }
     }

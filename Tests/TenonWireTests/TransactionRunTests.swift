@@ -31,7 +31,8 @@ import Testing
             Participant(tablet: $0, generation: Generation(generation))
         }
         let decision = Decision(version: Timestamp(version), succeeded: holds)
-        return .voted(Vote(tablet: tablet, among: participants, decision, results: results))
+        return .voted(
+            Vote(tablet: tablet, among: Participants(participants), decision, results: results))
     }
 
     private let old = StoredValue(bytes: "old", version: Timestamp(1))
@@ -88,7 +89,7 @@ import Testing
         let participants = (2...4).map { Participant(tablet: TabletID($0), generation: .first) }
         var votes = participants.map {
             Vote(
-                tablet: $0.tablet, among: participants,
+                tablet: $0.tablet, among: Participants(participants),
                 Decision(version: Timestamp(5), succeeded: true), results: [])
         }
         votes[0].listVoters()

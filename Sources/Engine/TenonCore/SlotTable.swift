@@ -23,10 +23,14 @@
     @inlinable package var isEmpty: Bool { items.isEmpty }
     @inlinable package var slots: Range<Int> { items.indices }
 
-    @inlinable package func key(at slot: Int) -> Key { items[slot].key }
+    @inlinable package func key(at slot: Int) -> Key { items.span[slot].key }
 
+    // Reads go through a span, because the subscript of an array would copy the whole item.
     @inlinable package subscript(slot: Int) -> Value {
-        @inline(__always) _read { yield items[slot].value }
+        @inline(__always) _read {
+            let span = items.span
+            yield span[slot].value
+        }
         @inline(__always) _modify { yield &items[slot].value }
     }
 
@@ -51,15 +55,15 @@
 
     @discardableResult
     @inlinable package mutating func remove(at slot: Int) -> Value {
-        free(bucket(from: items[slot].hash, number: slot + 1))
+        free(bucket(ofSlot: slot))
         let last = items.count - 1
         if slot < last {
-            buckets[bucket(from: items[last].hash, number: last + 1)].number = UInt32(slot + 1)
+            buckets[bucket(ofSlot: last)].number = UInt32(slot + 1)
             // The swap of an array would copy both values, and count all their references.
             var span = items.mutableSpan
             span.swapAt(slot, last)
         }
-        let value = items.removeLast().value
+        let (_, _, value) = items.removeLast()
         if last == 0, buckets.count > Self.keptBucketsMax { self = SlotTable() }
         return value
     }
@@ -74,10 +78,14 @@
         var place = Int(hash) & mask
         while buckets[place].number != 0 {
             let slot = Int(buckets[place].number) - 1
-            if buckets[place].hash == hash, items[slot].key == key { return slot }
+            if buckets[place].hash == hash, items.span[slot].key == key { return slot }
             place = (place + 1) & mask
         }
         return nil
+    }
+
+    @inlinable func bucket(ofSlot slot: Int) -> Int {
+        bucket(from: items.span[slot].hash, number: slot + 1)
     }
 
     /// Returns the first bucket with `number` on the way of `hash`.
@@ -105,7 +113,7 @@
     @inlinable mutating func grow() {
         buckets = Array(repeating: (0, 0), count: max(16, buckets.count * 2))
         for slot in slots {
-            let hash = items[slot].hash
+            let hash = items.span[slot].hash
             buckets[bucket(from: hash, number: 0)] = (hash, UInt32(slot + 1))
         }
     }

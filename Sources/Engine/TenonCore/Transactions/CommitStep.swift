@@ -65,20 +65,20 @@ package struct Prepare: Hashable, Sendable {
 
     /// Returns the header of the transaction that a client sends with `session`.
     package func header(_ session: Session) -> TransactionHeader {
-        TransactionHeader(session, age: age, participants: participants)
+        TransactionHeader(session, age: age, participants: Participants(participants))
     }
 
     /// Layout: age 8 · participants · transaction · place 2 for each step.
     fileprivate func encode(to writer: inout ByteWriter) {
         writer.identifier(age)
-        participants.encode(to: &writer)
+        Participants(participants).encode(to: &writer)
         part.encode(to: &writer)
         for place in places { writer.uint16(place) }
     }
 
     fileprivate init(from reader: inout ByteReader) throws(DecodingError) {
         age = try reader.identifier(Timestamp.self)
-        participants = try [Participant](from: &reader)
+        participants = Array(try Participants(from: &reader))
         part = try Transaction(from: &reader)
         places = []
         places.reserveCapacity(part.then.count + part.else.count)

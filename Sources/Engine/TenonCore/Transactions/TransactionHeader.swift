@@ -29,17 +29,6 @@
     }
 }
 
-/// A tablet that a transaction reads or writes, with the generation of its key range.
-@usableFromInline package struct Participant: Hashable, Sendable {
-    package var tablet: TabletID
-    package var generation: Generation
-
-    package init(tablet: TabletID, generation: Generation) {
-        self.tablet = tablet
-        self.generation = generation
-    }
-}
-
 /// The facts about a transaction that all its participants share (Rule S10).
 package struct TransactionHeader: Hashable, Sendable {
     package var id: TransactionID
@@ -47,10 +36,9 @@ package struct TransactionHeader: Hashable, Sendable {
     package var firstIssue: Timestamp
     /// The time of the first attempt. Later attempts keep this time, so they get older.
     package var age: Timestamp
-    /// The participants, in the order of their numbers.
-    package var participants: [Participant]
+    package var participants: Participants
 
-    package init(_ session: Session, age: Timestamp, participants: [Participant]) {
+    package init(_ session: Session, age: Timestamp, participants: Participants) {
         id = TransactionID(session)
         firstIssue = session.firstIssue
         self.age = age
@@ -76,42 +64,6 @@ package struct TransactionHeader: Hashable, Sendable {
         id = try TransactionID(from: &reader)
         firstIssue = try reader.identifier(Timestamp.self)
         age = try reader.identifier(Timestamp.self)
-        participants = try [Participant](from: &reader)
-    }
-}
-
-extension [Participant] {
-    /// A hash of the list. Votes for different lists never count together.
-    package var digest: UInt64 {
-        var digest = Digest()
-        for participant in self {
-            digest.combine(participant.tablet.rawValue)
-            digest.combine(participant.generation.rawValue)
-        }
-        return digest.value
-    }
-
-    /// Layout: count 4 · (tablet 8 · generation 8)…
-    func encode(to writer: inout ByteWriter) {
-        writer.uint32(UInt32(count))
-        for participant in self {
-            writer.identifier(participant.tablet)
-            writer.identifier(participant.generation)
-        }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodingError) {
-        self = []
-        let count = try reader.count(
-            "list of tablets", itemBytes: 16, atMost: Limits.transactionTabletsMax)
-        guard count >= 2 else { throw .malformed("a vote among \(count) tablets") }
-        reserveCapacity(count)
-        for _ in 0..<count {
-            let tablet = try reader.identifier(TabletID.self)
-            guard last.map({ $0.tablet < tablet }) ?? true else {
-                throw .malformed("order of a transaction's tablets")
-            }
-            append(Participant(tablet: tablet, generation: try reader.identifier(Generation.self)))
-        }
+        participants = try Participants(from: &reader)
     }
 }

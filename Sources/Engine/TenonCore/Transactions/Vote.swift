@@ -26,7 +26,7 @@ package struct Vote: Hashable, Sendable {
     package private(set) var voters: [TabletID] = []
 
     package init(
-        tablet: TabletID, among participants: [Participant], _ decision: Decision, results: [Result]
+        tablet: TabletID, among participants: Participants, _ decision: Decision, results: [Result]
     ) {
         self.tablet = tablet
         participantsDigest = participants.digest

@@ -26,7 +26,7 @@ extension StateMachine {
         precondition(
             entry.term >= appliedTerm,
             "term \(entry.term) applied after \(appliedTerm) of tablet \(tablet)")
-        if !events.isEmpty { events = [] }
+        if !events.isEmpty { events.removeAll(keepingCapacity: events.count <= 32) }
         if !changes.isEmpty { changes = [] }
         if !metExpiries.isEmpty { metExpiries = [] }
         if let missing = reads.refresh(in: self) { return .needs(missing) }
@@ -218,8 +218,8 @@ extension StateMachine {
             run.workBytes += store.memtableBytes - before + locks.leastWorkBytes
         case .prepare:
             guard run.hasRoom(), takesShortcuts,
-                var prepare = AdjustingPrepare.read(reader, after: header),
-                let voted = vote(for: &prepare, at: version, run.reads)
+                let prepare = AdjustingPrepare.read(reader, after: header),
+                let voted = vote(for: prepare, at: version, run.reads)
             else { fallthrough }
             run.workBytes += locks.leastWorkBytes
             return voted

@@ -6,7 +6,7 @@ package import TenonCore
 /// only a shortcut: for every other prepare, the caller decodes a `Prepare`.
 package struct AdjustingPrepare {
     package let header: TransactionHeader
-    private(set) var shares: [Share]
+    let shares: ShareList
     /// The encoded places of the steps.
     private let places: Bytes
 
@@ -28,15 +28,12 @@ package struct AdjustingPrepare {
         return results
     }
 
-    /// Removes and returns the shares, so that their decision needs no copy.
-    mutating func takeShares() -> [Share] { exchange(&shares, with: []) }
-
     /// Returns the facts for the proposal; nil without a step, or with a key outside `bounds`.
     func check(_ command: CommandHeader, in bounds: KeyInterval) -> CheckedCommand? {
         guard !shares.isEmpty, shares.allSatisfy({ bounds.contains($0.key) }) else { return nil }
         return CheckedCommand(
             session: command.session, keysRead: shares.map { KeyRead($0.key, for: .answer) },
-            participants: header.participants)
+            participants: Array(header.participants))
     }
 
     /// Decodes the unread bytes of `body`. Returns nil for any other command, and for damage.
@@ -50,17 +47,17 @@ package struct AdjustingPrepare {
         throws(DecodingError) -> Self?
     {
         let age = try reader.identifier(Timestamp.self)
-        let participants = try [Participant](from: &reader)
+        let participants = try Participants(from: &reader)
         // This number counts the conditions, or announces scanned ranges.
         guard try reader.uint32() == 0 else { return nil }
         let count = try reader.count("steps", itemBytes: 5, atMost: Limits.transactionOperationsMax)
-        var shares: [Share] = []
+        var shares: ShareList = []
         for _ in 0..<count {
             guard try reader.uint8() == CommandKind.adjust.rawValue else { return nil }
             shares.append(.of(try Addition(from: &reader, mayExpire: false)))
         }
         guard try reader.uint32() == 0, reader.remaining == 2 * count else { return nil }
-        Share.join(&shares)
+        shares.join()
         return AdjustingPrepare(
             header: TransactionHeader(session, age: age, participants: participants),
             shares: shares, places: reader.rest())

@@ -13,7 +13,7 @@ package struct LockRequest: Hashable, Sendable {
     package private(set) var reads: [Bytes] = []
     package private(set) var writes: [Bytes] = []
     /// The keys that the command only adjusts, and only in its list `then` (Rule S14).
-    var shares: [Share] = []
+    var shares: ShareList = []
     /// The ranges that the command deletes. They are sorted, and do not overlap.
     package private(set) var ranges: [KeyInterval] = []
     /// The ranges that the command has scanned. They are sorted, and do not overlap.
@@ -59,7 +59,7 @@ package struct LockRequest: Hashable, Sendable {
         self.init(of: transaction)
     }
 
-    init(adjusting shares: [Share]) {
+    init(adjusting shares: ShareList) {
         self.shares = shares
     }
 
@@ -72,7 +72,7 @@ package struct LockRequest: Hashable, Sendable {
             }
         }
         let onlyAdjusts = shares.count == transaction.operationCount && transaction.scanned.isEmpty
-        Share.join(&shares)
+        shares.join()
         if onlyAdjusts { return }
         for condition in transaction.conditions { reads.append(condition.key) }
         for step in transaction.else { add(step) }

@@ -168,7 +168,7 @@ struct OpenTransaction {
 
     let header: TransactionHeader
     let vote: Decision
-    let shares: [Share]
+    let shares: ShareList
     /// Nil if the transaction only adjusts numbers.
     let plan: LockedPlan?
 
@@ -206,7 +206,7 @@ struct OpenTransaction {
         if !locks.scanned.isEmpty { locks.scanned.encodeScanned(to: &writer) }
     }
 
-    static func read(from reader: inout ByteReader, shares: [Share], deletions: PlannedDeletions)
+    static func read(from reader: inout ByteReader, shares: ShareList, deletions: PlannedDeletions)
         throws(DecodingError)
         -> OpenTransaction
     {

@@ -11,14 +11,11 @@ package struct SharedPool: Hashable, Sendable {
 /// The decision about all shares of a transaction.
 struct ShareVerdict {
     /// The shares, in the order of their keys.
-    var shares: [Share] = []
+    var shares: ShareList = []
     var succeeds = true
 
     /// Whether a share stands for the additions to `key`.
-    func covers(_ key: Bytes) -> Bool {
-        let place = shares.firstPlace { $0.key >= key }
-        return place < shares.count && shares[place].key == key
-    }
+    func covers(_ key: Bytes) -> Bool { shares.contains(key: key) }
 }
 
 /// The numbers of a tablet whose locks are shared (Rule S14).
@@ -76,34 +73,31 @@ struct SharedSums {
     /// Decides the shares of a transaction. Returns nil if the transaction must wait.
     ///
     /// - Parameter begin: returns the value of a key without holders; nil to leave the key out.
-    func decide(_ shares: consuming [Share], begin: (Bytes) -> Start?) -> ShareVerdict? {
-        var (kept, allSucceed) = (0, true)
-        for place in shares.indices {
-            let key = shares[place].key
-            if let slot = sums.slot(of: key) {
-                guard bytes < SharedSums.bytesMax, let succeeds = sums[slot].decide(&shares[place])
-                else {
+    func decide(_ shares: ShareList, begin: (Bytes) -> Start?) -> ShareVerdict? {
+        var verdict = ShareVerdict()
+        for var share in shares {
+            if let slot = sums.slot(of: share.key) {
+                guard bytes < SharedSums.bytesMax, let succeeds = sums[slot].decide(&share) else {
                     reached(.shareWaited)
                     return nil
                 }
-                if !succeeds { allSucceed = false }
-                shares[place].key = sums.key(at: slot)
+                if !succeeds { verdict.succeeds = false }
+                share.key = sums.key(at: slot)
             } else {
-                guard let start = begin(key) else { continue }
-                if !shares[place].decide(on: start.number.map { Int128($0) }) { allSucceed = false }
-                shares[place].key = key.compacted()
-                shares[place].stored = start.number
+                guard let start = begin(share.key) else { continue }
+                if !share.decide(on: start.number.map { Int128($0) }) { verdict.succeeds = false }
+                share.key = share.key.compacted()
+                share.stored = start.number
             }
-            shares.swapAt(kept, place)
-            kept += 1
+            verdict.shares.append(share)
         }
-        if kept < shares.count { shares.removeLast(shares.count - kept) }
-        return ShareVerdict(shares: shares, succeeds: allSucceed)
+        return verdict
     }
 
     /// Adds decided shares to their pools, and begins the missing pools at `since`.
-    mutating func hold(_ shares: [Share], for id: TransactionID, vote: Timestamp, since: Timestamp)
-    {
+    mutating func hold(
+        _ shares: ShareList, for id: TransactionID, vote: Timestamp, since: Timestamp
+    ) {
         for share in shares {
             let slot = sums.findOrAdd(share.key, SharedSum(stored: share.stored, since: since))
             sums[slot].hold(share, for: id, vote: vote)
@@ -117,13 +111,12 @@ struct SharedSums {
     ///   - id: nil for a transaction on one tablet, which never holds its shares.
     ///   - version: nil if the transaction adds nothing.
     mutating func end(
-        _ shares: [Share], of id: TransactionID?, at version: Timestamp?, write: Writer
+        _ shares: ShareList, of id: TransactionID?, at version: Timestamp?, write: Writer
     ) {
-        for place in shares.indices {
-            let (key, amount) = (shares[place].key, shares[place].amount)
-            change(key) { sum in
+        for share in shares {
+            change(share.key) { sum in
                 if let id { sum.release(id) }
-                sum.settle(adding: amount, at: version) { write(key, $0, $1) }
+                sum.settle(adding: share.amount, at: version) { write(share.key, $0, $1) }
             }
         }
         precondition(bytes == 0 || !sums.isEmpty, "no number is shared, but \(bytes) B")
@@ -145,7 +138,7 @@ struct SharedSums {
     // MARK: Rows
 
     /// Layout for each share: flag 1 · the number's amounts if `id` is its first holder.
-    func encodeAmounts(of shares: [Share], for id: TransactionID, to writer: inout ByteWriter) {
+    func encodeAmounts(of shares: ShareList, for id: TransactionID, to writer: inout ByteWriter) {
         for sum in shares.map({ sums.slot(of: $0.key).map { sums[$0] } }) {
             writer.flag(sum?.first?.id == id)
             if sum?.first?.id == id { sum?.encodeAmounts(to: &writer) }
@@ -153,7 +146,7 @@ struct SharedSums {
     }
 
     /// Restores the amounts of held shares. The holders may come in any order.
-    mutating func restoreAmounts(of shares: [Share], from reader: inout ByteReader)
+    mutating func restoreAmounts(of shares: ShareList, from reader: inout ByteReader)
         throws(DecodingError)
     {
         for share in shares {

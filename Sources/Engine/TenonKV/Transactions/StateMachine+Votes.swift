@@ -80,18 +80,17 @@ extension StateMachine {
     }
 
     /// Votes yes if nothing stands in the way. Otherwise, returns nil without any effect.
-    func vote(for prepare: inout AdjustingPrepare, at version: Timestamp, _ reads: ReadSet)
+    func vote(for prepare: AdjustingPrepare, at version: Timestamp, _ reads: ReadSet)
         -> Outcome?
     {
         let header = prepare.header
-        for place in prepare.shares.indices {
-            let key = prepare.shares[place].key
-            guard bounds.contains(key),
-                !expiries.mayExist || reads.lifetimeRow(of: key, in: store).expiry == nil
+        for share in prepare.shares {
+            guard bounds.contains(share.key),
+                !expiries.mayExist || reads.lifetimeRow(of: share.key, in: store).expiry == nil
             else { return nil }
         }
         guard takesPart(in: header), locks.hasOnlyShares || !meetsLock(prepare.locks),
-            let verdict = decide(prepare.takeShares(), of: header.id, reads)
+            let verdict = decide(prepare.shares, of: header.id, reads)
         else { return nil }
         let decision = Decision(version: version, succeeded: verdict.succeeds)
         return voteYes(
@@ -112,7 +111,7 @@ extension StateMachine {
     }
 
     /// Decides the shares of a new transaction. Returns nil if the transaction must wait.
-    private func decide(_ shares: consuming [Share], of id: TransactionID, _ reads: ReadSet)
+    private func decide(_ shares: ShareList, of id: TransactionID, _ reads: ReadSet)
         -> ShareVerdict?
     {
         transactions.decide(shares, of: id) { .init(number: reads.number(of: $0, in: store)) }

@@ -58,7 +58,7 @@ struct TransactionTable {
     /// Decides the shares of a new transaction. Returns nil if the transaction must wait. The
     /// method is mutating, because the compiler would otherwise copy the table for the call.
     mutating func decide(
-        _ shares: consuming [Share], of id: TransactionID, begin: (Bytes) -> SharedSums.Start
+        _ shares: ShareList, of id: TransactionID, begin: (Bytes) -> SharedSums.Start
     ) -> ShareVerdict? {
         // A client can name the same write with a later first issue, after its session has expired.
         guard hasSpace, !contains(id) else { return nil }
@@ -98,7 +98,7 @@ struct TransactionTable {
     /// Ends shares like ``SharedSums/end(_:of:at:write:)``, and notes the rows that have their
     /// amounts.
     mutating func end(
-        _ shares: [Share], of id: TransactionID?, at version: Timestamp?, write: SharedSums.Writer
+        _ shares: ShareList, of id: TransactionID?, at version: Timestamp?, write: SharedSums.Writer
     ) {
         locks.sums.end(shares, of: id, at: version, write: write)
         guard !stored.isEmpty else { return }
@@ -215,7 +215,8 @@ struct TransactionTable {
         _ id: TransactionID, hasShares: Bool, _ deletions: PlannedDeletions = PlannedDeletions(),
         from reader: inout ByteReader
     ) throws(DecodingError) {
-        var (shares, amounts) = ([Share](), ByteReader(Bytes()))
+        var shares: ShareList = []
+        var amounts = ByteReader(Bytes())
         if hasShares {
             for _ in 0..<(try reader.count("shares", itemBytes: 52)) {
                 shares.append(try Share.read(from: &reader))

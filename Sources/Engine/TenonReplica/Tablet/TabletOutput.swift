@@ -112,6 +112,7 @@ package struct TabletOutput {
         while !records.isEmpty { records.removeLast() }
         while !tickets.isEmpty { tickets.removeLast() }
         if !messages.isEmpty { messages = [] }
+        if !transactionMessages.isEmpty { transactionMessages = [] }
         replies.removeAll()
         sharedRound = nil
         commands = 0
