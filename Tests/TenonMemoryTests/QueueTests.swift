@@ -154,6 +154,103 @@ import Testing
         }
     }
 
+    /// Consumes with one worker until the handler of `last` hangs. Then runs `body`, and cancels.
+    func hang(
+        at last: Int, in keys: Keyspace, attemptsMax: Int = 2, _ body: () async throws -> Void = {}
+    ) async throws {
+        let queue = TenonQueue<Int>(queue.name, attemptsMax: attemptsMax)
+        let (hangs, sink) = AsyncStream.makeStream(of: Int.self)
+        try await withThrowingTaskGroup { group in
+            group.addTask {
+                defer { sink.finish() }
+                try await keys.consume(queue) { job in
+                    guard job.message == last else { return }
+                    sink.yield(last)
+                    for await _ in AsyncStream(Int.self, { _ in }) {}
+                }
+            }
+            defer { group.cancelAll() }
+            for await _ in hangs { break }
+            try await body()
+        }
+    }
+
+    @Test func `a quick worker needs far fewer claims than messages`() async throws {
+        try await withKeys { keys in
+            try await fill(keys, with: 0..<400)
+            let claims = try await keys.watch(queue.waiting)
+            let seen: [Int] = await reports(400, of: keys) { $1($0.message) }
+            try #require(seen == Array(0..<400))
+            var sizes: [Int] = []
+            for try await claim in claims {
+                sizes.append(claim.changes.count)
+                if sizes.reduce(0, +) >= 400 { break }
+            }
+            #expect(sizes.count < 100 && sizes.allSatisfy { $0 <= 65 }, "\(sizes)")
+            #expect(try await keys.page(ScanRange(), limit: 9).items.isEmpty)
+        }
+    }
+
+    @Test func `the successor of a cancelled worker continues in order`() async throws {
+        try await withKeys { keys in
+            try await fill(keys, with: 0..<200)
+            try await hang(at: 100, in: keys) {
+                let held = try await keys.page(queue.leased, limit: 200).values(as: Int.self)
+                #expect(held.contains { $0 > 100 })
+            }
+            let seen: [[Int]] = await reports(99, of: keys) { $1([$0.message, $0.attempt]) }
+            #expect(seen == (101..<200).map { [$0, 1] })
+        }
+    }
+
+    @Test func `a rival gets the messages behind a slow handler`() async throws {
+        try await withKeys { keys in
+            try await fill(keys, with: 0..<60)
+            try await hang(at: 30, in: keys) {
+                let seen: [[Int]] = await reports(29, of: keys) { $1([$0.message, $0.attempt]) }
+                #expect(Set(seen) == Set((31..<60).map { [$0, 1] }))
+            }
+        }
+    }
+
+    @Test func `the only attempt of a message is not claimed ahead`() async throws {
+        try await withKeys { keys in
+            try await fill(keys, with: 0..<20)
+            try await hang(at: 10, in: keys, attemptsMax: 1) {
+                let waiting = try await keys.page(queue.waiting, limit: 20).values(as: Int.self)
+                #expect(waiting == Array(11..<20))
+            }
+        }
+    }
+
+    @Test(arguments: [1, 2, 3] as [UInt64])
+    func `lost answers and slow jobs cost a single worker neither order nor attempts`(seed: UInt64)
+        async throws
+    {
+        try await withMemoryTenon(seed: seed, faults: [.loseAnswers]) { tenon, cluster in
+            let keys = tenon.keyspace("default")
+            try await cluster.withoutFaults { try await fill(keys, with: 0..<150) }
+            let seen: [[Int]] = await reports(150, of: keys) { job, report in
+                let end = keys.now + .milliseconds(job.message == 40 ? 150 : 0)
+                while keys.now < end { _ = try await keys.get("other") }
+                report([job.message, job.attempt])
+            }
+            #expect(seen == (0..<150).map { [$0, 1] } && cluster.count(of: .loseAnswers) > 0)
+        }
+    }
+
+    @Test func `each job of a batch has its own outcome`() async throws {
+        try await withKeys { keys in
+            try await fill(keys, with: 0..<90)
+            let seen: [[Int]] = await reports(90, of: keys) { job, report in
+                if job.message % 30 == 20, job.attempt == 1 { throw Broken() }
+                report([job.message, job.attempt])
+            }
+            #expect(Set(seen) == Set((0..<90).map { [$0, $0 % 30 == 20 ? 2 : 1] }))
+            #expect(try await keys.page(ScanRange(), limit: 9).items.isEmpty)
+        }
+    }
+
     @Test func `a queue needs one attempt, and no more`() async throws {
         try await withKeys { keys in
             try await fill(keys, with: 7..<8)

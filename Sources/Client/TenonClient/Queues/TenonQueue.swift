@@ -97,6 +97,16 @@ struct QueueKeys {
         Bytes(TupleKey(name, "renewed").tenonBytes.array + key.array[leased.tenonBytes.count...])
     }
 
+    /// Whether the value of a renewal's key still extends its lease.
+    static func extendsLease(_ renewal: StoredValue?, at time: WallTime) -> Bool {
+        renewal?.text.flatMap { UInt64($0) }.map { $0 > time.milliseconds } ?? false
+    }
+
+    /// Returns the key of a message that any worker may take, before all waiting messages.
+    func dueAtOnce(_ stamp: TupleKey.Part, attempts: Int) -> Bytes {
+        leased.appending(0, stamp, attempts).tenonBytes
+    }
+
     func failed(_ stamp: TupleKey.Part, because reason: String) -> Bytes {
         let start = String(String.UnicodeScalarView(reason.unicodeScalars.prefix(Self.reasonMax)))
         return failed.appending(stamp, start).tenonBytes
@@ -130,6 +140,7 @@ extension Keyspace {
     /// Each message is delivered at least once. If the handler returns, the message is deleted. If
     /// it throws, or its process dies, the message gets a further attempt. The call
     /// continues through outages, and any number of processes can consume the same queue.
+    /// For quick handlers, it claims and deletes messages in batches: see <doc:AppendsAndQueues>.
     ///
     /// - Parameters:
     ///   - queue: The queue.
@@ -173,7 +184,7 @@ extension Keyspace {
     public func retry<Message>(_ job: TenonQueue<Message>.FailedJob, in queue: TenonQueue<Message>)
         async throws
     {
-        let due = queue.keys.leased.appending(0, job.stamp, 0)
+        let due = queue.keys.dueAtOnce(job.stamp, attempts: 0)
         try await transaction { tx in
             guard try await tx.get(job.key) != nil else { return }
             tx.requireLastingValues()
