@@ -19,7 +19,8 @@ import Testing
         view.write(TransactionStep.put("c", "own").operation)
         view.write(TransactionStep.add(1, to: "b").operation)
         let seen = try view.read(
-            items(["a", "b", "d", "e"]), in: .everything, isReversed: isReversed, limit: 2)
+            items(["a", "b", "d", "e"]), in: .everything, isReversed: isReversed, limit: 2,
+            isConfirmed: true)
         #expect(seen.map(\.value.text) == [isReversed ? "5" : "6", "own"])
         let passed = isReversed ? KeyInterval(lower: "c") : KeyInterval(upper: "c\0")
         #expect(view.premise.scanned == [passed])
@@ -28,10 +29,12 @@ import Testing
 
     @Test func `The first read of a key counts, whatever later pages show`() throws {
         var view = TransactionView()
-        view.read("x", nil)
-        _ = try view.read(items(["a"]), in: KeyInterval(upper: "m"), isReversed: false, limit: 9)
+        view.read("x", nil, isConfirmed: true)
+        _ = try view.read(
+            items(["a"]), in: KeyInterval(upper: "m"), isReversed: false, limit: 9,
+            isConfirmed: true)
         let seen = try view.read(
-            items(["b", "n", "x"]), in: .everything, isReversed: false, limit: 9)
+            items(["b", "n", "x"]), in: .everything, isReversed: false, limit: 9, isConfirmed: true)
         #expect(seen.map(\.key) == ["a", "n"] && view.knows("b") && view.value(of: "b") == nil)
         #expect(view.premise.conditions.map(\.key) == ["a", "n", "x"])
         #expect(view.premise.scanned == [.everything])
@@ -41,7 +44,7 @@ import Testing
         var view = TransactionView()
         let page = items((0...Limits.transactionOperationsMax).map { Bytes("\($0)") })
         let error = #expect(throws: TenonError.self) {
-            try view.read(page, in: .everything, isReversed: false, limit: .max)
+            try view.read(page, in: .everything, isReversed: false, limit: .max, isConfirmed: true)
         }
         #expect(error?.kind == .tooLarge)
     }

@@ -25,7 +25,7 @@
             case .restartEndsAdoption, .mergeMissesLateLifetimes, .mergeRenewsPastLifetimes,
                 .frozenSourceSearches, .backupKeepsPosition, .mergedTabletCountsAsLost:
                 true
-            case .failedStepSkipped: true
+            case .failedStepSkipped, .unconfirmedReadTrusted: true
             case .timersIgnoreDistance, .successionByChance: true
             case .mergeKeepsForeignKeys, .frozenTabletServes, .thawedByTimeout,
                 .mergeForgetsSessions, .mergeWhileOpen, .mergedTabletSilent, .scanCrossesSeam,

@@ -381,6 +381,8 @@ package enum PlantedFault: Sendable {
     case additionDropsLifetime
     /// A failed condition skips its step, and the other steps commit (Rule S17).
     case failedStepSkipped
+    /// A closure that writes nothing ends without a check of its unconfirmed reads (Rule S18).
+    case unconfirmedReadTrusted
     /// Adjustments share the lock of a value that expires, and their sums do not (Rule S14).
     case poolDropsLifetime
     /// A purge drops a tombstone, although an older table still has the deleted value (Rule S13).

@@ -17,7 +17,10 @@ extension Keyspace {
     func perform(_ work: Call.Work, _ route: Call.Route, deadline: Instant)
         async throws(TenonError) -> Answer
     {
-        try await client.loop.perform(
+        if !confirmsReads, let answer = try await askUnconfirmed(work, route, deadline: deadline) {
+            return answer
+        }
+        return try await client.loop.perform(
             Call(work: work, route: route, deadline: deadline, context: context)
         ).get()
     }

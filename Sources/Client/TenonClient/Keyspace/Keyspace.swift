@@ -14,6 +14,8 @@ public struct Keyspace: Sendable {
     public let name: String
     let client: TenonClient
     var context: CallContext?
+    /// False only in ``unconfirmed``.
+    var confirmsReads = true
 
     /// The current time, on the clock of all deadlines.
     package var now: Instant { client.now }

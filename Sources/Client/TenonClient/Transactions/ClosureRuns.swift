@@ -7,6 +7,8 @@ internal import TenonDispatch
 /// A run reads the newest values, and its commit checks their versions. If a run without writes
 /// fails this check, the next run reads at the version of the check. That run needs no check, as long
 /// as it reads the same keys. So writers cannot starve a closure that only reads these keys.
+///
+/// Only the first run has unconfirmed reads (Rule S18), so a former leader costs at most one run.
 struct ClosureRuns {
     /// A failed check. It has locked all keys of its view at one instant, which is its version.
     private struct Moment {
@@ -33,7 +35,8 @@ struct ClosureRuns {
         var random = SeededGenerator(seed: keyspace.client.surroundings.next())
         var moment: Moment?
         for failures in 0... {
-            let scope = TransactionScope(keyspace, at: moment?.version, deadline)
+            let scope = TransactionScope(
+                keyspace, at: moment?.version, confirmsAllReads: failures > 0, deadline)
             let result: Swift.Result<Result, any Error>
             do {
                 result = .success(try await body(scope))
@@ -42,6 +45,8 @@ struct ClosureRuns {
                 continue
             } catch let error where Self.mayFollowFromReads(error) {
                 result = .failure(error)
+            } catch let error where scope.view.hasUnconfirmedReads && !Self.isInterruption(error) {
+                continue
             }
             if keyspace.client.configuration.rerunsClosure?() == true { continue }
             let view = scope.view
@@ -49,8 +54,8 @@ struct ClosureRuns {
             if writes.isEmpty, moment?.view.knowsReads(of: view) == true {
                 return (try result.get(), nil)
             }
-            // A single read of the newest values needs no check.
-            let needsCheck = view.readCount > (moment == nil ? 1 : 0)
+            // A single confirmed read of the newest values needs no check.
+            let needsCheck = view.readCount > (moment == nil ? 1 : 0) || view.hasUnconfirmedReads
             let checked: Version
             switch try await commit(writes, after: view, needsCheck: needsCheck) {
             case .committed(let version): return (try result.get(), version)
@@ -73,6 +78,12 @@ struct ClosureRuns {
     private static func mayFollowFromReads(_ error: any Error) -> Bool {
         guard let error = error as? TenonError else { return !(error is CancellationError) }
         return [.invalid, .malformedValue, .notUnique, .keyReused].contains(error.kind)
+    }
+
+    /// Whether an error states nothing about the data, unlike ``TenonError/Kind/lockLost``.
+    private static func isInterruption(_ error: any Error) -> Bool {
+        guard let error = error as? TenonError else { return error is CancellationError }
+        return [.unavailable, .overloaded, .cancelled].contains(error.kind)
     }
 
     /// Commits the writes, on the condition that all read values are unchanged.

@@ -16,8 +16,8 @@ extension Keyspace {
     /// }
     /// ```
     /// If another client changes a value that the closure has read, the closure runs again. So the
-    /// closure must have no other effects. A run that is repeated may have seen values that
-    /// contradict each other, so the closure must not trap on such values.
+    /// closure must have no other effects. A run that is repeated may have seen values that are
+    /// outdated or contradict each other, so the closure must not trap on such values.
     ///
     /// If the task is cancelled or the timeout has passed when the closure ends, nothing is written.
     ///
@@ -67,7 +67,7 @@ extension Keyspace {
         // Without a TTL, the key would get the keyspace's default, and the body could run again.
         let lifetime = lifetime ?? .milliseconds(Limits.lifetimeMax.wholeMilliseconds)
         return try await transaction(timeout: timeout) { tx in
-            guard let stored = try await tx.get(key) else {
+            guard let stored = try await tx.getExpectingAbsence(key) else {
                 let receipt = Receipt(request: digest, result: try await body(tx))
                 tx.put(key, try Bytes(portableJSON: receipt), expiresIn: lifetime)
                 return receipt.result

@@ -11,10 +11,13 @@ public final class TransactionScope: ReadScope {
     let deadline: Instant
     /// The version of all reads; nil for the newest values.
     private let version: Version?
+    /// The keyspace for reads that the end of the run checks in any case (Rule S18).
+    private let checked: Keyspace
     private let state = Locked(TransactionView())
 
-    init(_ keyspace: Keyspace, at version: Version?, _ deadline: Instant) {
+    init(_ keyspace: Keyspace, at version: Version?, confirmsAllReads: Bool, _ deadline: Instant) {
         (self.keyspace, self.version, self.deadline) = (keyspace, version, deadline)
+        checked = confirmsAllReads ? keyspace : keyspace.unconfirmed
     }
 
     var view: TransactionView { state.withLock { $0 } }
@@ -32,15 +35,25 @@ public final class TransactionScope: ReadScope {
             do {
                 return try state.withLock { try step(&$0) }
             } catch let unread as TransactionView.Unread {
-                let found = try await keyspace.readEach(
-                    unread.keys, at: version, timeout: keyspace.client.timeLeft(until: deadline))
+                let source = state.withLock { $0.request(unread.keys) } ? checked : keyspace
+                let found = try await source.values(of: unread.keys, at: version, deadline)
                 state.withLock { view in
-                    for (key, response) in zip(unread.keys, found) {
-                        view.read(key, response.value)
+                    for (key, value) in zip(unread.keys, found) {
+                        view.read(key, value, isConfirmed: source.confirmsReads)
                     }
                 }
             }
         }
+    }
+
+    /// Reads a key that the closure writes if the key has no value, and that rarely has one.
+    func getExpectingAbsence(_ key: Bytes) async throws -> StoredValue? {
+        // For a stored value, a second read is cheaper than a check.
+        if !checked.confirmsReads, try await checked.values(of: [key], at: nil, deadline)[0] == nil
+        {
+            state.withLock { $0.read(key, nil, isConfirmed: false) }
+        }
+        return try await get(key)
     }
 
     /// Reads the value of a key, with the effect of the closure's earlier writes.
@@ -71,14 +84,16 @@ public final class TransactionScope: ReadScope {
     public func scan(_ range: ScanRange = ScanRange(), limit: Int? = nil) async throws -> [Item] {
         let limit = limit ?? .max
         try Keyspace.check(scanLimit: limit)
-        var pages = try UnheldPages(
-            of: range, at: version.map(Cut.init(at:)), in: keyspace, deadline)
+        let source = state.withLock { $0.readCount > 0 } ? checked : keyspace
+        var pages = try UnheldPages(of: range, at: version.map(Cut.init(at:)), in: source, deadline)
         var items: [Item] = []
         var pageLimit = min(limit, Keyspace.pageLimit)
         while items.count < limit, let page = try await pages.next(limit: pageLimit) {
             let left = limit - items.count
             items += try state.withLock {
-                try $0.read(page.items, in: page.range, isReversed: range.isReversed, limit: left)
+                try $0.read(
+                    page.items, in: page.range, isReversed: range.isReversed, limit: left,
+                    isConfirmed: source.confirmsReads)
             }
             // The closure's own deletions can hide many stored keys.
             pageLimit = min(4 * pageLimit, Keyspace.pageLimit)
@@ -86,7 +101,7 @@ public final class TransactionScope: ReadScope {
         return items
     }
 
-    /// Returns the first stored key of a range. A change of the range causes no new run.
+    /// Returns the first stored key of a range. No commit checks this read, so it is confirmed.
     func peek(at range: ScanRange) async throws -> Bytes? {
         try await keyspace.page(
             range, limit: 1, after: nil, at: version,

@@ -20,6 +20,10 @@ struct TransactionView {
     private var scannedBytes = 0
     /// The number of single keys and of pages that were read.
     private(set) var readCount = 0
+    /// Whether a read has had no quorum round, so that it may be outdated (Rule S18).
+    private(set) var hasUnconfirmedReads = false
+    /// The key of the first request for a single key.
+    private var firstKey: Bytes?
     /// Whether a write must not get a default lifetime.
     var needsLastingValues = false
 
@@ -81,11 +85,23 @@ struct TransactionView {
         if let key = operation.key { writesOfKey[key, default: []].append(operation) }
     }
 
+    /// Notes a request for unknown keys. Returns whether the run then has several reads, so that
+    /// it ends with a check, even without a write.
+    mutating func request(_ keys: [Bytes]) -> Bool {
+        if firstKey == nil { firstKey = keys.first }
+        return readCount > 0 || keys.contains { $0 != firstKey }
+    }
+
     /// Takes the stored value of a key, unless another task of the closure was faster.
-    mutating func read(_ key: Bytes, _ value: StoredValue?) {
+    mutating func read(_ key: Bytes, _ value: StoredValue?, isConfirmed: Bool) {
         guard !knows(key) else { return }
         reads[key] = .some(value)
+        countRead(isConfirmed: isConfirmed)
+    }
+
+    private mutating func countRead(isConfirmed: Bool) {
         readCount += 1
+        if !isConfirmed, !isPlanted(.unconfirmedReadTrusted) { hasUnconfirmedReads = true }
     }
 
     /// Takes all stored keys of `range`, and returns the first `limit` items as the closure sees
@@ -93,9 +109,9 @@ struct TransactionView {
     /// item.
     ///
     /// - Throws: `tooLarge` if no commit could confirm all reads.
-    mutating func read(_ stored: [Item], in range: KeyInterval, isReversed: Bool, limit: Int)
-        throws(TenonError) -> [Item]
-    {
+    mutating func read(
+        _ stored: [Item], in range: KeyInterval, isReversed: Bool, limit: Int, isConfirmed: Bool
+    ) throws(TenonError) -> [Item] {
         var found: [Bytes: StoredValue] = [:]
         for item in stored where !knows(item.key) { found[item.key] = item.value }
         var keys = Set(found.keys).union(reads.keys.filter(range.contains))
@@ -114,7 +130,7 @@ struct TransactionView {
             if isReversed { passed.lower = last } else { passed.upper = last.successor }
         }
         scanned = (scanned + [passed]).merged()
-        readCount += 1
+        countRead(isConfirmed: isConfirmed)
         try checkSize()
         return items
     }

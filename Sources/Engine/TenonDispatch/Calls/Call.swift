@@ -33,8 +33,8 @@ package struct Call: Sendable {
     fileprivate(set) var route: Route
     /// The time at which the caller stops waiting.
     let deadline: Instant
-    /// Whether any replica with sufficiently new data may answer (Rule S8).
-    let mayBeStale: Bool
+    /// Whether the call goes to the nearest replica (Rule S8). If not, it goes to the leader.
+    package var mayBeStale: Bool
     private(set) var context: CallContext?
     /// The nodes that a stale read asks only if no other replica answers.
     package var avoided: [NodeID] = []
