@@ -256,6 +256,14 @@ import Testing
                 ReadRound(
                     boot: BootNumber(1), epoch: .first, number: 2,
                     groups: [.init(tablet: TabletID(3), receiver: ReplicaID(4), term: Term(5))])),
+            .readRound(
+                ReadRound(
+                    boot: BootNumber(1), epoch: .first, number: 2,
+                    groups: [
+                        .init(
+                            tablet: TabletID(3), receiver: ReplicaID(4), term: Term(5),
+                            wantsPromise: true)
+                    ])),
             .readRoundAnswer(
                 ReadRoundAnswer(boot: BootNumber(1), number: 2, refused: [TabletID(3)])),
             .relayed(

@@ -221,8 +221,9 @@ import Testing
         let point = try #require(try replica(cluster, leader).status.restPoint { _ in true })
         var output = TabletOutput()
         if isQuarantined { follower.quarantine("its disk has failed", into: &output) }
-        let confirms = follower.confirms(
-            ReadRound.Group(tablet: first, receiver: follower.replica, term: point.term))
+        let confirms = follower.confirm(
+            ReadRound.Group(tablet: first, receiver: follower.replica, term: point.term),
+            now: cluster.now)
         let refused = follower.rest(
             as: QuietGroup(tablet: first, receiver: follower.replica, point: point),
             under: cluster.host(leader).nodeID, now: cluster.now)

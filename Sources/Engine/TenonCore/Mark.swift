@@ -6,6 +6,8 @@ package enum Mark: Int, CaseIterable, Sendable {
     case preVoteLost
     case stickyVoterKeptLeader
     case readByLease
+    /// A leader asked for the promises of its lease by a round of its node (Rule C15).
+    case leaseRenewedBySharedRound
     case electionPutOffByPromise
     case oldTermAnswered
     case appendRejected

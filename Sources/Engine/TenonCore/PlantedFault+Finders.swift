@@ -33,7 +33,7 @@
                 true
             case .batchSkipsRules, .batchSharesOutcome, .batchHidesRangeDeletion: true
             case .sharedRoundIgnoresTerm, .formerLeaderStaysShared, .absentFollowerStaysShared: true
-            case .timersIgnoreLoad: true
+            case .timersIgnoreLoad, .sharedPromiseBackdated: true
             case .readSplitsRealTime: true
             case .missingFilterDenies, .pagesBeforeUpgrade, .deadSpanHidesWrite: true
             case .archiveUnchecked, .archiveOutlivesKey, .slowLineEndsSnapshots: true

@@ -37,6 +37,8 @@ package enum PlantedFault: Sendable {
     case leaseNeverEnds
     /// A lease grows with the round trips that its leader measures (Rule C3).
     case leaseFollowsDelay
+    /// An idle voter counts the promise of a shared round from its last visit (Rule C3).
+    case sharedPromiseBackdated
     /// A node waits for distant peers only as long as for near ones (Rule C1).
     case timersIgnoreDistance
     /// After the loss of a node, only random timeouts separate the candidates (Rule C1).

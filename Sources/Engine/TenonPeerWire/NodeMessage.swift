@@ -45,7 +45,7 @@ package enum NodeMessage: Sendable {
     case nodeHeartbeatAnswer(NodeHeartbeatAnswer)
     /// A change of the sender's set of idle groups (Rule C9).
     case quietChange(QuietChange)
-    /// Confirms the reads of many tablets at once (Rule C15).
+    /// Confirms the reads of many tablets at once, and renews their leases (Rule C15).
     case readRound(ReadRound)
     case readRoundAnswer(ReadRoundAnswer)
     /// Consensus messages on their way through a third node (Rule C8).
@@ -167,7 +167,7 @@ extension NodeMessage {
         case .transaction(let message):
             writer.uint8(message.header == nil ? 36 : 35)
             message.encode(to: &writer)
-        case .readRound(let round): encode(50, round.encode, to: &writer)
+        case .readRound(let round): round.encode(to: &writer)
         case .readRoundAnswer(let answer): encode(51, answer.encode, to: &writer)
         case .flow(let message): message.encode(to: &writer)
         }
@@ -250,7 +250,8 @@ extension NodeMessage {
         case 33: self = .repairAnswer(try RepairAnswer(from: &reader))
         case 34: self = .snapshotRequest(try reader.identifier(TabletID.self))
         case 35, 36: self = .transaction(try TransactionMessage(from: &reader, isBrief: kind == 36))
-        case 50: self = .readRound(try ReadRound(from: &reader))
+        case ReadRound.plainKind, ReadRound.leaseKind:
+            self = .readRound(try ReadRound(kind: kind, from: &reader))
         case 51: self = .readRoundAnswer(try ReadRoundAnswer(from: &reader))
         case FlowMessage.kinds: self = .flow(try FlowMessage(kind: kind, from: &reader))
         default: throw .unknownKind(field: "node message", value: UInt64(kind))

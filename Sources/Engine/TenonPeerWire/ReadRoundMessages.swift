@@ -9,11 +9,15 @@ package struct ReadRound: Hashable, Sendable {
         package var receiver: ReplicaID
         /// The leader's term.
         package var term: Term
+        /// Whether the follower must refuse unless it gives a promise (Rule C3).
+        package var wantsPromise: Bool
 
-        package init(tablet: TabletID, receiver: ReplicaID, term: Term) {
+        package init(tablet: TabletID, receiver: ReplicaID, term: Term, wantsPromise: Bool = false)
+        {
             self.tablet = tablet
             self.receiver = receiver
             self.term = term
+            self.wantsPromise = wantsPromise
         }
     }
 
@@ -40,7 +44,7 @@ package struct ReadRoundAnswer: Hashable, Sendable {
     /// The boot and the number in the round.
     package var boot: BootNumber
     package var number: UInt64
-    /// The tablets whose replica is missing, or is in another term.
+    /// The tablets whose replica is missing, is in another term, or cannot promise.
     package var refused: [TabletID]
 
     package init(boot: BootNumber, number: UInt64, refused: [TabletID]) {
@@ -51,8 +55,14 @@ package struct ReadRoundAnswer: Hashable, Sendable {
 }
 
 extension ReadRound {
-    /// Layout: boot 8 · epoch 8 · number 8 · count 4 · groups (tablet 8 · receiver 8 · term 8).
+    /// The kinds of the message. The second one needs cluster version 7.
+    static let (plainKind, leaseKind): (UInt8, UInt8) = (50, 52)
+
+    /// Layout: kind 1 · boot 8 · epoch 8 · number 8 · count 4 · groups (tablet 8 · receiver 8 ·
+    /// term 8 · wants a promise 1, only in ``leaseKind``).
     func encode(to writer: inout ByteWriter) {
+        let hasLeases = groups.contains(where: \.wantsPromise)
+        writer.uint8(hasLeases ? Self.leaseKind : Self.plainKind)
         writer.identifier(boot)
         writer.identifier(epoch)
         writer.uint64(number)
@@ -61,10 +71,11 @@ extension ReadRound {
             writer.identifier(group.tablet)
             writer.identifier(group.receiver)
             writer.identifier(group.term)
+            if hasLeases { writer.flag(group.wantsPromise) }
         }
     }
 
-    init(from reader: inout ByteReader) throws(DecodingError) {
+    init(kind: UInt8, from reader: inout ByteReader) throws(DecodingError) {
         boot = try reader.identifier(BootNumber.self)
         epoch = try reader.identifier(Epoch.self)
         number = try reader.uint64()
@@ -75,7 +86,9 @@ extension ReadRound {
             let tablet = try reader.identifier(TabletID.self)
             let receiver = try reader.identifier(ReplicaID.self)
             let term = try reader.identifier(Term.self)
-            groups.append(Group(tablet: tablet, receiver: receiver, term: term))
+            let wantsPromise = kind == Self.leaseKind ? try reader.flag("promise") : false
+            groups.append(
+                Group(tablet: tablet, receiver: receiver, term: term, wantsPromise: wantsPromise))
         }
     }
 }

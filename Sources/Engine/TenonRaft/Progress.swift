@@ -64,8 +64,8 @@ struct Progress: Sendable {
     /// The start of the newest round trip: the time at which the answered heartbeat was *sent*
     /// (Rule C1). In an idle group, heartbeats between the nodes count (Rule C9).
     private(set) var heardAt: Instant
-    /// The sending time of the newest heartbeat that the follower answered with a promise
-    /// (Rule C3).
+    /// The sending time of the newest heartbeat or shared round that the follower answered with a
+    /// promise (Rule C3).
     private(set) var promisedAt = Instant.zero
     /// The sending time of the newest heartbeat of this term that the follower answered; zero
     /// before the first answer.
@@ -285,6 +285,9 @@ struct Progress: Sendable {
     /// Records that the follower was in the leader's term after the start of `round`.
     mutating func confirmed(round: UInt64) { confirmedRound = max(confirmedRound, round) }
 
+    /// Records a promise that the follower has given after `moment`.
+    mutating func promised(at moment: Instant) { promisedAt = max(promisedAt, moment) }
+
     /// Records how the follower is heard.
     /// - Returns: whether the follower can do without the heartbeats of its group.
     mutating func take(_ contact: Raft.Contact, now: Instant) -> Bool {
@@ -311,7 +314,7 @@ struct Progress: Sendable {
         answeredAt = max(answeredAt, min(answer.sentAt, now))
         closedQuestion = answer.question
         applied = answer.applied
-        if answer.isPromised { promisedAt = max(promisedAt, min(answer.sentAt, now)) }
+        if answer.isPromised { promised(at: min(answer.sentAt, now)) }
         isLogFull = answer.isLogFull
         hasLogBacklog = answer.hasLogBacklog
         isDiskSlow = answer.isDiskSlow

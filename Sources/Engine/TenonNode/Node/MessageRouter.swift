@@ -131,7 +131,7 @@ extension MessageRouter: PeerListener {
             monitor.observe(roundTrip: now.since(answer.sentAt), to: node, now: now)
         case .quietChange(let change):
             if peers.isFormed { host.idle.apply(change, from: node, now: now) }
-        case .readRound(let round): host.readRounds.answer(round, of: node)
+        case .readRound(let round): host.readRounds.answer(round, of: node, now: now)
         case .readRoundAnswer(let answer): host.readRounds.heard(answer, from: node)
         case .proposeCluster, .acknowledgeCluster, .announceCluster, .relayed, .peerQuestion,
             .peerAnswer, .flow:

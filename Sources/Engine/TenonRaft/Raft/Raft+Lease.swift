@@ -9,6 +9,8 @@ package import TenonCore
 /// 3. So while the promises of a quorum hold, no other leader can exist, and this leader knows
 ///    every committed entry.
 ///
+/// A shared round (Rule C15) can ask for the same promises, in place of the heartbeat.
+///
 /// The caller sets `clock` after the read has arrived. So the answer is correct at some time after
 /// the arrival, even if the answer leaves late.
 extension Raft {
@@ -51,6 +53,29 @@ extension Raft {
     var isKnownAtStart: Bool { writes.durable > .zero }
 
     mutating func givePromise() { promisedUntil = max(promisedUntil, clock + leaseLength) }
+
+    /// Gives a promise to the leader of `leaderTerm`, whose shared round has arrived at `now`.
+    ///
+    /// - Returns: false if the replica cannot promise. Unlike a heartbeat, a round ends no
+    ///   pre-vote, after which the replica would vote for itself.
+    package mutating func promise(in leaderTerm: Term, now: Instant) -> Bool {
+        guard confirmsRound(in: leaderTerm), role == .follower, isKnownAtStart else { return false }
+        // The clock of an idle follower can be hours old.
+        if !isPlanted(.sharedPromiseBackdated) { advanceClock(to: now) }
+        givePromise()
+        return true
+    }
+
+    /// Asks for new promises by a shared round, if a third of their time has passed. Little of a
+    /// lease is left after a long round trip, so a leader with distant followers asks more often.
+    /// Only reads and proposals renew a lease, so an unused group costs nothing.
+    mutating func renewSharedLease() {
+        guard usesLeases, sharesHeartbeats, hasCommittedInTerm, !leadership.isMuted else { return }
+        let interval = lag > .zero ? configuration.heartbeatInterval : leaseLength / 3
+        guard clock >= leadership.sharing.askedAt + interval else { return }
+        reached(.leaseRenewedBySharedRound)
+        startSharedRound(hasSpare: false)
+    }
 
     /// Returns the end of a promise that the replica may have given before its start.
     static func promiseAtStart(

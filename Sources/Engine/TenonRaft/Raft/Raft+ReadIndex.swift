@@ -21,8 +21,10 @@ extension Raft {
         advanceClock(to: now)
         if let index = leaseIndex {
             output.confirmedReads.append(ConfirmedRead(token: token, index: index))
-            // Little of a lease is left after a long round trip, so reads renew it early.
-            if isResting, clock >= leadership.heartbeatDeadline, lag > .zero {
+            if sharesHeartbeats {
+                renewSharedLease()
+            } else if isResting, clock >= leadership.heartbeatDeadline, lag > .zero {
+                // Little of a lease is left after a long round trip, so reads renew it early.
                 broadcastHeartbeat()
             }
         } else if role == .leader {

@@ -4,8 +4,8 @@ package import TenonCore
 ///
 /// The followers stay idle while they take entries, so they have no election timer. The leader
 /// sends a heartbeat of its own only about once a second, to find lost appends. Its read
-/// rounds become part of its node's rounds. If anything is unusual, the leader returns to its own
-/// heartbeats.
+/// rounds become part of its node's rounds, which also renew its lease. If anything is unusual, the
+/// leader returns to its own heartbeats.
 extension Raft {
     /// The way in which a leader hears a follower.
     package enum Contact: Sendable {
@@ -23,6 +23,10 @@ extension Raft {
         package var number: UInt64
         /// The number of followers that must be asked at once. The others are spare.
         package var followersNeeded: Int
+        /// Whether each confirmation must also be a promise (Rule C3).
+        package var wantsPromise: Bool
+        /// Whether reads wait for the round. If not, it leaves with the node's next heartbeats.
+        package var isUrgent: Bool
     }
 
     /// A leader's use of shared heartbeats.
@@ -34,13 +38,17 @@ extension Raft {
         var settleAt: Instant?
         /// The time at which the leader last wrote its commit index.
         var recordedAt = Instant.zero
+        /// The time at which the last shared round began.
+        var askedAt = Instant.zero
     }
 
     /// The time for which a group keeps its own heartbeats after it has needed their answers.
     private static let pauseOfSharing = TimeSpan.seconds(10)
 
     /// Whether this leader leaves its regular heartbeats and its read rounds to its node.
-    package var sharesHeartbeats: Bool { leadership.sharing.isActive && !usesLeases }
+    package var sharesHeartbeats: Bool {
+        leadership.sharing.isActive && (!usesLeases || mayShareLeases)
+    }
 
     /// Whether followers may rely on this leader without hearing it. Otherwise they need their
     /// election timers, or the members are changing.
@@ -160,15 +168,17 @@ extension Raft {
     /// The time after which a heartbeat repeats a read round that has all followers.
     var roundPatience: TimeSpan { ownInterval * 4 + lag }
 
-    /// Starts a round for the gathered reads, which the node sends.
+    /// Starts a round for the gathered reads and the lease, which the node sends.
     mutating func startSharedRound(hasSpare: Bool) {
         leadership.lastRound += 1
+        leadership.sharing.askedAt = clock
         leadership.reads.startRound(
             leadership.lastRound, index: commit, retryAt: clock + roundPatience)
         let count = leadership.progress.count
         output.sharedRound = SharedRound(
             term: term, number: leadership.lastRound,
-            followersNeeded: hasSpare ? (count + 1) / 2 : count)
+            followersNeeded: hasSpare ? (count + 1) / 2 : count, wantsPromise: usesLeases,
+            isUrgent: leadership.reads.isRoundUnderWay)
     }
 
     /// Calls `body` with each follower that can confirm a shared round.
@@ -185,10 +195,13 @@ extension Raft {
     }
 
     /// Reports that `follower` has confirmed a round, after the ``Ready`` that contained the round.
-    package mutating func confirmed(_ round: SharedRound, by follower: ReplicaID) {
+    ///
+    /// - Parameter sentAt: a time at which the round had not left this node yet.
+    package mutating func confirmed(_ round: SharedRound, by follower: ReplicaID, sentAt: Instant) {
         guard role == .leader, round.term == term, let position = leadership.position(of: follower)
         else { return }
         leadership.progress[position].confirmed(round: round.number)
+        if round.wantsPromise { leadership.progress[position].promised(at: sentAt) }
         confirmReads()
         checkInvariants()
     }

@@ -82,11 +82,11 @@ extension Raft {
     /// Starts the heartbeat round that confirms the gathered reads.
     mutating func startReadRound() {
         let delay = configuration.spareDelay
-        if sharesHeartbeats { return startSharedRound(hasSpare: delay > .zero && allowsThrift) }
+        // A lease with the promises of all followers survives the loss of one.
+        let hasSpare = allowsThrift && !usesLeases
+        if sharesHeartbeats { return startSharedRound(hasSpare: delay > .zero && hasSpare) }
         leadership.readThrift.count(now: clock, delay: delay)
-        let isThrifty =
-            leadership.readThrift.pause(now: clock, until: clock + delay) && allowsThrift
-            && !usesLeases
+        let isThrifty = leadership.readThrift.pause(now: clock, until: clock + delay) && hasSpare
         broadcastHeartbeat(omittingSpare: isThrifty)
         // If this round finds no quorum, a round with all followers comes soon.
         if isThrifty { leadership.heartbeatDeadline = clock + delay }

@@ -57,6 +57,8 @@ package struct Raft: ~Copyable, Sendable {
     package var priority = LeaderPriority.first
     /// Whether the leader of this group serves reads by lease (Rule C3). The node sets this value.
     package var usesLeases = false
+    /// Whether all nodes know the promises of shared rounds. The node sets this value.
+    package var mayShareLeases = false
     /// Whether nothing on this node waits for the next commit, so that an idle follower may collect
     /// commits (Rule C15). The caller sets it before an append.
     package var mayCollectCommits = false
@@ -286,6 +288,7 @@ extension Raft {
         precondition(kind != .configuration, "configurations go through proposeMembership")
         try checkProposal(bytes: payload.count)
         defer { checkInvariants() }
+        renewSharedLease()
         return appendAsLeader(kind, payload)
     }
 

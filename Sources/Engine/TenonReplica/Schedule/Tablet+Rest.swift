@@ -42,9 +42,13 @@ extension Tablet {
         raft.forEachSharedFollower(body)
     }
 
-    /// Whether this replica confirms the reads of its leader, as it would by a heartbeat answer.
-    package func confirms(_ group: ReadRound.Group) -> Bool {
-        replica == group.receiver && raft.confirmsRound(in: group.term) && takesMessages
+    /// Answers a round of its leader as it would a heartbeat, also with a promise (Rule C3).
+    ///
+    /// - Returns: false if the replica refuses.
+    package func confirm(_ group: ReadRound.Group, now: Instant) -> Bool {
+        guard replica == group.receiver, takesMessages else { return false }
+        return group.wantsPromise
+            ? raft.promise(in: group.term, now: now) : raft.confirmsRound(in: group.term)
     }
 
     /// Lets this follower rest, if the announcement of `node` describes it.

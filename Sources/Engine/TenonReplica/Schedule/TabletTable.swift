@@ -157,9 +157,11 @@ package final class TabletTable {
     }
 
     /// Passes a follower's confirmation to a leader. Only a quorum costs the leader a visit.
-    package func confirmed(_ round: Raft.SharedRound, of id: TabletID, by follower: ReplicaID) {
+    package func confirmed(
+        _ round: Raft.SharedRound, of id: TabletID, by follower: ReplicaID, sentAt: Instant
+    ) {
         guard let tablet = byID[id] else { return }
-        tablet.raft.confirmed(round, by: follower)
+        tablet.raft.confirmed(round, by: follower, sentAt: sentAt)
         if tablet.raft.hasReady { prepareForGet(tablet) }
     }
 

@@ -42,7 +42,8 @@ extension Tablet {
             $0.retention > .zero ? $0.retention : configuration.retention
         }
         history.backups = keyspace.isSystem ? [] : cluster.directory.backups
-        // Leases need the group's own heartbeats (Rule C15).
+        raft.mayShareLeases = settings.clusterVersion >= .safeDefaults
+        // Without shared promises, a lease needs the group's own heartbeats (Rule C15).
         let usedLeases = exchange(&raft.usesLeases, with: listed?.policy.reads == .lease)
         settings.splitAboveBytes = listed?.splitAboveBytes ?? 0
         settings.splitsByLoad = listed?.allowsLoadSplits == true || isPlanted(.loadSplitsUnasked)

@@ -18,6 +18,9 @@ import TenonWaiting
 ///
 /// Among near nodes, a tablet asks only the followers that its quorum needs. The *spare* followers
 /// are asked as soon as any answer is late or a refusal.
+///
+/// A round also collects the promises for leases (Rule C3). A question that only renews a lease
+/// waits for the node's next heartbeats, and shares their frames.
 package final class ReadRounds {
     private let loop: NodeLoop
     private let peers: Peers
@@ -32,12 +35,24 @@ package final class ReadRounds {
         let round: Raft.SharedRound
     }
 
+    /// A round without an answer.
+    private struct SentRound {
+        let number: UInt64
+        let questions: [Question]
+        /// The time of the first question.
+        let since: Instant
+        /// The time from which the leaders count the promises.
+        let sentAt: Instant
+    }
+
     /// The rounds with one peer.
     private final class Line {
         let node: NodeID
         var gathered: [Question] = []
+        /// The questions for which no read waits.
+        var renewals: [Question] = []
         /// The rounds without an answer, oldest first.
-        var sent = FIFO<(number: UInt64, questions: [Question], since: Instant)>()
+        var sent = FIFO<SentRound>()
         var sentAt = Instant.zero
         /// The time of the first ``gathered`` question.
         var gatheredAt = Instant.zero
@@ -93,7 +108,10 @@ package final class ReadRounds {
         }
         for (line, question) in followers {
             let before = followers.count { rank(of: $0.line) < rank(of: line) }
-            if before < round.followersNeeded {
+            if !round.isUrgent {
+                line.renewals.append(question)
+                peers.heartbeats.hurry()
+            } else if before < round.followersNeeded {
                 line.gather(question, now: now)
             } else {
                 line.spare.append((question, now))
@@ -137,8 +155,16 @@ package final class ReadRounds {
         return lines[lines.count - 1]
     }
 
-    /// Sends the gathered questions, at the end of a turn.
+    private func gatherRenewals(now: Instant) {
+        for line in lines {
+            for question in line.renewals { line.gather(question, now: now) }
+            line.renewals.removeAll(keepingCapacity: true)
+        }
+    }
+
+    /// Sends the gathered questions, at the end of a turn and before the node's heartbeats.
     package func send(now: Instant) {
+        if now >= peers.heartbeats.pace.next { gatherRenewals(now: now) }
         reviewSpareQuestions(now: now)
         for line in lines where !line.gathered.isEmpty {
             guard idle.isHeard(line.node, now: now), peers.acceptsPromises(of: line.node)
@@ -152,36 +178,42 @@ package final class ReadRounds {
             }
             let mayWait = !line.sent.isEmpty && now < line.sentAt + Self.gatherSpan
             if mayWait, peers.roundTrips[line.node] == .zero { continue }
+            line.sentAt = now
             while line.gathered.count > ReadRound.groupsMax {
                 send(Array(line.gathered.prefix(ReadRound.groupsMax)), on: line)
                 line.gathered.removeFirst(ReadRound.groupsMax)
             }
             send(exchange(&line.gathered, with: []), on: line)
-            line.sentAt = now
         }
     }
 
     private func send(_ questions: [Question], on line: Line) {
         lastNumber += 1
         let groups = questions.map {
-            ReadRound.Group(tablet: $0.tablet, receiver: $0.follower, term: $0.round.term)
+            ReadRound.Group(
+                tablet: $0.tablet, receiver: $0.follower, term: $0.round.term,
+                wantsPromise: $0.round.wantsPromise)
         }
         let round = ReadRound(
             boot: peers.identity.boot, epoch: peers.identity.epoch, number: lastNumber,
             groups: groups)
         peers.send(.readRound(round), to: line.node)
         if line.sent.count == Self.sentMax { _ = line.sent.removeFirst() }
-        line.sent.append((lastNumber, questions, line.gatheredAt))
+        line.sent.append(
+            SentRound(
+                number: lastNumber, questions: questions, since: line.gatheredAt,
+                sentAt: line.sentAt))
     }
 
-    /// Answers the round of a peer. No replica changes, so none needs a visit.
-    package func answer(_ round: ReadRound, of node: NodeID) {
+    /// Answers the round of a peer. A promise changes no timer, so no replica needs a visit.
+    package func answer(_ round: ReadRound, of node: NodeID, now: Instant) {
         guard peers.isFormed, round.epoch == peers.identity.epoch, peers.acceptsPromises(of: node)
         else {
             return
         }
         var answer = ReadRoundAnswer(boot: round.boot, number: round.number, refused: [])
-        for group in round.groups where tablets.peek(group.tablet)?.confirms(group) != true {
+        for group in round.groups {
+            if tablets.peek(group.tablet)?.confirm(group, now: now) == true { continue }
             reached(.sharedRoundRefused)
             answer.refused.append(group.tablet)
         }
@@ -194,12 +226,13 @@ package final class ReadRounds {
         let line = line(to: node)
         let refused = answer.refused.isEmpty ? nil : Set(answer.refused)
         while let number = line.sent.first?.number, number <= answer.number {
-            let questions = line.sent.removeFirst().questions
+            let sent = line.sent.removeFirst()
             // The answer says nothing about the tablets of an earlier round, which was lost.
             if number < answer.number || refused != nil { askSpareFollowers(now: meter.now) }
             guard number == answer.number else { continue }
-            for question in questions where refused?.contains(question.tablet) != true {
-                tablets.confirmed(question.round, of: question.tablet, by: question.follower)
+            for question in sent.questions where refused?.contains(question.tablet) != true {
+                tablets.confirmed(
+                    question.round, of: question.tablet, by: question.follower, sentAt: sent.sentAt)
             }
             reached(.readsSharedRound)
         }
