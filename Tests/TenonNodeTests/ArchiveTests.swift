@@ -20,10 +20,11 @@ import Testing
         let (leader, absent): (Int, Int)
         private var generator = SeededGenerator(seed: 1)
 
-        init(missing count: Int = 30, isEncrypted: Bool = false) throws {
+        init(missing count: Int = 30, isEncrypted: Bool = false, memory: Int = 1 << 30) throws {
             var options = ClusterOptions.smallTables(seed: 1)
             (options.retainedLogBytes, options.hasMasterKeys) = (0, true)
             options.archivePercent = 50
+            options.writeMemoryBytesMax = memory
             cluster = SimulatedCluster(options)
             try #require(cluster.form())
             cluster.run(for: .seconds(2))
@@ -93,6 +94,36 @@ import Testing
         stage.cluster.run(for: .seconds(15))
         #expect((1...3).flatMap(stage.files).isEmpty)
     }
+
+    /// The absence has exceeded the archive, and the further writes exceed the memory.
+    @Test func `the receiver of a snapshot is sent what was written meanwhile`() throws {
+        var stage = try Stage(missing: 330, memory: 192 << 10)
+        let (cluster, absent) = (stage.cluster, stage.absent)
+        try #require(stage.files(on: stage.leader).isEmpty)
+        cluster.start(absent)
+        let hasBegun = cluster.run(within: .seconds(20), every: .microseconds(100)) {
+            cluster.host(absent).node?.host.snapshots.incoming.transfers.first?.written ?? 0 > 0
+        }
+        try #require(hasBegun)
+        cluster.isolate(absent, isBreaking: true)
+        try stage.write(0..<150)
+        cluster.heal()
+        try #require(cluster.awaitEqualReplicas(within: .seconds(30)))
+        guard cluster.host(absent).node?.loop.counters.snapshotsInstalled == 1 else {
+            throw BrokenPromise(promise: "one snapshot suffices")
+        }
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `an archive that ignores the snapshot is found`() async {
+            await #expect(processExitsWith: .success) {
+                BrokenPromise.find(.archiveIgnoresSnapshot, breaking: "one snapshot suffices") {
+                    try ArchiveTests()
+                        .`the receiver of a snapshot is sent what was written meanwhile`()
+                }
+            }
+        }
+    #endif
 
     @Test func `a new leader has the entries, too`() throws {
         let stage = try Stage()

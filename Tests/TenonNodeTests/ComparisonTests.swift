@@ -40,6 +40,27 @@ import Testing
         return [pass.tablets, pass.differing, pass.incomplete]
     }
 
+    @Test func `the digest of an operator outlasts the retention`() throws {
+        let cluster = try formed(every: nil)
+        let leader = try #require(cluster.leader())
+        let own = try #require(cluster.host(leader).node?.tablets.prepare(tablet))
+        #expect(cluster.ask(leader, .compact(.default)) == .done)
+        cluster.run(for: .seconds(1))
+        try #require(own.store.diskBytes > 0)
+        own.store.use(BlockCache(bytesMax: 1 << 20))
+        cluster.host(leader).disk.hasWarmPages = false
+        own.digests.content.begin(over: own.machine, isSlow: false, now: .zero)
+        let version = own.machine.digestVersion
+        guard case .needs(let read) = own.digests.content.step(own.machine, now: .zero) else {
+            throw BrokenPromise(promise: "the digest waits for the disk")
+        }
+        try #require(cluster.put("!", "later") != nil)
+        cluster.run(for: .seconds(3))
+        own.digests.content.add(try read.run())
+        try #require(cluster.put("!", "last") != nil)
+        #expect(own.digests.content.version == version)
+    }
+
     @Test(arguments: [false, true])
     func `wrong content is found and replaced without an operator`(onLeader: Bool) throws {
         let cluster = try formed()

@@ -21,7 +21,8 @@ import Testing
         let follower: Int
         let transfer: UInt64
 
-        init(isEncrypted: Bool = false) throws {
+        /// - Parameter chunks: the chunks that the follower has written before the cut.
+        init(isEncrypted: Bool = false, values: Int = 80, chunks: UInt64 = 1) throws {
             var options = ClusterOptions.smallTables(seed: 1)
             (options.retainedLogBytes, options.hasMasterKeys) = (0, isEncrypted)
             let cluster = SimulatedCluster(options)
@@ -35,7 +36,7 @@ import Testing
             let follower = leader % 3 + 1
             cluster.crash(follower)
             var generator = SeededGenerator(seed: 1)
-            for number in 0..<80 {
+            for number in 0..<values {
                 let value = Bytes(
                     (0..<2_000).map { _ in UInt8(truncatingIfNeeded: generator.next()) })
                 try #require(cluster.put(Bytes("key\(number)"), value) != nil)
@@ -46,7 +47,7 @@ import Testing
                 incoming = cluster.host(follower).node?.host.snapshots.incoming.transfers.first {
                     $0.key.tablet == TabletID(2)
                 }
-                return incoming?.written ?? 0 > 0
+                return incoming?.written ?? 0 >= chunks
             }
             try #require(hasBegun && incoming?.phase == .receiving)
             (self.cluster, self.leader, self.follower) = (cluster, leader, follower)
@@ -108,6 +109,50 @@ import Testing
         stage.cluster.start(node)
         stage.cluster.heal()
         #expect(stage.cluster.awaitEqualReplicas(within: .seconds(10)))
+    }
+
+    @Test(arguments: [false, true])
+    func `a receiver that restarts twice is not sent its tables again`(isEncrypted: Bool) throws {
+        let stage = try Stage(isEncrypted: isEncrypted, values: 300, chunks: 8)
+        let (cluster, follower) = (stage.cluster, stage.follower)
+        var incoming: IncomingSnapshot?
+        for least in [7, 9] {
+            cluster.crash(follower)
+            cluster.heal()
+            cluster.start(follower)
+            let hasContinued = cluster.run(within: .seconds(20), every: .microseconds(200)) {
+                incoming = cluster.host(follower).node?.host.snapshots.incoming.transfers.first {
+                    $0.key.tablet == TabletID(2)
+                }
+                return incoming?.written ?? 0 >= OutgoingSnapshot.window + 2
+            }
+            try #require(hasContinued)
+            let kept = try #require(incoming?.receiver?.keptFiles)
+            #expect(kept >= least && incoming?.receiver?.expected?.file ?? .max >= kept + 2)
+        }
+        #expect(cluster.awaitEqualReplicas())
+    }
+
+    @Test func `the files of a snapshot that never continues are removed`() throws {
+        let stage = try Stage()
+        let host = stage.cluster.host(stage.follower)
+        let folder = try #require(host.node?.tablets.peek(TabletID(2))?.status.incomingDirectory)
+        for node in 1...3 where node != stage.follower { stage.cluster.crash(node) }
+        stage.cluster.run(for: OutgoingSnapshot.patienceAfterCut + .seconds(2))
+        #expect(try host.disk.exists(folder))
+        stage.cluster.run(for: SnapshotRemains.patience)
+        #expect(try !host.disk.exists(folder))
+    }
+
+    @Test func `the number of kept files travels with the progress`() throws {
+        var progress = SnapshotProgress(
+            tablet: TabletID(2), transfer: 1, chunk: 2, state: .received)
+        progress.keptFiles = 258
+        var writer = ByteWriter()
+        NodeMessage.snapshotProgress(progress).encode(to: &writer)
+        #expect(writer.bytes.suffix(5) == [3, 2, 1, 0, 0])
+        var reader = ByteReader(writer.take())
+        #expect(try reader.uint8() == 8 && SnapshotProgress(from: &reader) == progress)
     }
 
     @Test func `both ends give up after a long cut`() throws {

@@ -234,6 +234,16 @@ import Testing
         #expect(group.replica(3).disk.entries.isEmpty)
     }
 
+    @Test func `a learner counts as the slowest copy from its snapshot on`() throws {
+        var group = try makeGroup(withLearner(), bytes: 101)
+        let last = group[1].lastPosition.index
+        #expect(group[1].slowestCopy == last)
+        group[1].snapshotBegan(to: 3, at: last.previous)
+        #expect(group[1].slowestCopy == last.previous)
+        group[1].snapshotFailed(to: 3)
+        #expect(group[1].slowestCopy == last)
+    }
+
     @Test func `a learner gets the long log if the snapshot fails`() throws {
         var group = try makeGroup(withLearner(), bytes: 101)
         group[1].snapshotFailed(to: 3)

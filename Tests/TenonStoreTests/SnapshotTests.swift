@@ -22,7 +22,7 @@ extension StoreRig {
             var bytes = ByteReader(writer.take())
             try receiver.receive(SnapshotChunk(from: &bytes))
             position = after
-            #expect(receiver.expected == position)
+            #expect(next.file < receiver.keptFiles || receiver.expected == position)
         }
         try runJob(store.installSnapshotJob(receiver))
     }
@@ -100,6 +100,57 @@ struct SnapshotTests {
         let tables = try receiver.disk.list("/data/t").filter { $0.hasSuffix(".table") }
         #expect(tables.count == manifest.files.count - 1)
     }
+
+    /// Returns the snapshot of a store with several tables, which all have `value`.
+    private func snapshot(of value: Bytes) throws -> (StoreRig, SnapshotReader) {
+        let rig = try StoreRig(SimulatedDisk(seed: 1))
+        for index in UInt64(1)...2 {
+            rig.store.put(.user(Bytes("\(index)")), value, at: Timestamp(index))
+            try rig.flush(index: index)
+        }
+        let manifest = try rig.checkpoint(to: "/c")
+        return (rig, SnapshotReader(fileSystem: rig.disk, directory: "/c", manifest: manifest))
+    }
+
+    /// Lets a store restart after the first table of a snapshot, and then take a snapshot with
+    /// `value`. Returns the number of files that it has kept.
+    private func keptFiles(continuingWith value: Bytes) throws -> (count: Int, isEqual: Bool) {
+        let rig = try StoreRig(SimulatedDisk(seed: 2))
+        func receiver(of reader: SnapshotReader) throws -> SnapshotReceiver {
+            try SnapshotReceiver(
+                reader.manifest, fileSystem: rig.disk, storeDirectory: rig.directory)
+        }
+        let (_, first) = try snapshot(of: "old")
+        let interrupted = try receiver(of: first)
+        try interrupted.receive(first.chunk(at: .start).chunk)
+        let half = try first.chunk(at: SnapshotPosition(file: 1, offset: 0), bytesMax: 9)
+        try interrupted.receive(half.chunk)
+        rig.disk.crashProcess()
+        try rig.reopen()
+        #expect(rig.store.hasSnapshotRemains)
+        let (sender, second) = try snapshot(of: value)
+        let continued = try receiver(of: second)
+        for file in second.manifest.files.indices {
+            try continued.receive(second.chunk(at: SnapshotPosition(file: file, offset: 0)).chunk)
+        }
+        let isInstalled = (try? rig.runJob(rig.store.installSnapshotJob(continued))) != nil
+        return (continued.keptFiles, try isInstalled && rig.content() == sender.content())
+    }
+
+    @Test func `a restarted receiver keeps only whole tables of the same store`() throws {
+        #expect(try keptFiles(continuingWith: "old") == (1, true))
+        #expect(try keptFiles(continuingWith: "new") == (0, true))
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `a kept table of another store is noticed`() async {
+            await #expect(processExitsWith: .success) {
+                unsafe plantedFault = .snapshotKeepsForeignTable
+                let kept = try SnapshotTests().keptFiles(continuingWith: "new")
+                precondition(!kept.isEqual, "the planted fault is not found")
+            }
+        }
+    #endif
 
     @Test("a large table travels in chunks of at most a mebibyte")
     func chunks() throws {

@@ -356,7 +356,9 @@ struct StoreBehaviourTests {
     }
 
     @Test func `a merge skips the keys of another tablet unread`() throws {
-        let rig = try StoreRig(SimulatedDisk(seed: 1), .small)
+        var configuration = StoreConfiguration.small
+        configuration.levelBytesBase = 1 << 30
+        let rig = try StoreRig(SimulatedDisk(seed: 1), configuration)
         var generator = SeededGenerator(seed: 1)
         // The first flush goes to level 1, and three more start a merge.
         for index in UInt64(1)...4 {

@@ -70,7 +70,8 @@ struct StoreCrashTests {
         #expect(rig.store.flushed == flushed)
         let names = try rig.disk.list(rig.directory)
         let tables = rig.store.manifest.tables.map(\.number.fileName).sorted()
-        #expect(names == tables + ["MANIFEST"])
+        let remains = rig.store.hasSnapshotRemains ? ["incoming"] : []
+        #expect(names == tables + ["MANIFEST"] + remains)
     }
 
     @Test("a flush is there with its record, or not at all", arguments: Crash.allCases)

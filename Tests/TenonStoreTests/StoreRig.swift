@@ -144,7 +144,6 @@ extension StoreConfiguration {
         configuration.tableBytesMax = 4 << 10
         configuration.levelZeroTablesToCompact = 3
         configuration.levelBytesBase = 8 << 10
-        configuration.levelFactor = 2
         configuration.sliceBytes = 1 << 10
         return configuration
     }

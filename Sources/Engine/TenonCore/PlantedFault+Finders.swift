@@ -71,6 +71,7 @@
             case .freeSpaceTrusted: true
             case .objectionConcealed, .epochFenceOff: true
             case .firstWelcomeTrusted, .endedEpochKept: true
+            case .snapshotKeepsForeignTable, .archiveIgnoresSnapshot: true
             case .snapshotStartsAgain, .snapshotSkipsLostChunks, .assignedReplicasIgnored: true
             case .newLifeUnasked, .outdatedFolderRuns, .bootsForgotten, .refusalNotSaved,
                 .rivalConcealed, .joinedMemberIgnored, .newestHeaderOverwritten,

@@ -24,6 +24,10 @@ package enum PlantedFault: Sendable {
     case snapshotStartsAgain
     /// After a cut, a snapshot continues behind chunks that were sent, but lost (Rule C11).
     case snapshotSkipsLostChunks
+    /// A snapshot continues behind a table of another store that has the same number (Rule C11).
+    case snapshotKeepsForeignTable
+    /// A leader archives no entries for the receiver of its snapshot (Rule C17).
+    case archiveIgnoresSnapshot
     /// A node is ready without the replicas that the directory assigns to it (Rule C12).
     case assignedReplicasIgnored
     /// A follower truncates its log at the first entry of every append, even without a conflict.

@@ -10,6 +10,8 @@ package struct KeyUse {
     package var stores: [KeyspaceID: KeyUsage] = [:]
     /// The keyspaces with a snapshot under way, whose files are in no store.
     package var travelling: Set<KeyspaceID> = []
+    /// Whether a replica keeps the files of an interrupted snapshot, which can be plain.
+    package var hasSnapshotRemains = false
 
     /// Begins with the keys of the log, and without stores.
     package init(log: KeyUsage = KeyUsage(), logKey: KeyID = KeyID.plain) {
@@ -45,6 +47,7 @@ package struct KeyReview {
                 spareStoreKeys.insert(key)
             }
         }
+        if use.hasSnapshotRemains { status.work = "waits for a snapshot" }
         let current = ledger.logKeys.last?.id
         isLogCurrent = count(use.log, current: current) && use.logKey == current
         if isLogCurrent {

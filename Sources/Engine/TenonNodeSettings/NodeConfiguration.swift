@@ -295,7 +295,7 @@ package struct NodeConfigurationError: Error, Hashable, Sendable, CustomStringCo
 
 extension NodeConfiguration {
     /// Returns the longest time for a scan in a cluster with `tabletCount` tablets. The default is
-    /// an hour, or the time in which a client reads them all at 10 MB/s if they are full.
+    /// an hour, or the time in which a client reads a GiB of each at 10 MB/s.
     package func scanRetention(tabletCount: Int) -> TimeSpan {
         scanRetention ?? .seconds(max(3_600, 100 * tabletCount))
     }

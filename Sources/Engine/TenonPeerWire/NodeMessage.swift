@@ -87,6 +87,9 @@ package struct SnapshotProgress: Hashable, Sendable {
     package var transfer: UInt64
     package var chunk: UInt64
     package var state: State
+    /// The number of first files that the receiver has from an earlier transfer. Only with
+    /// ``State/received``, and from ``ClusterVersion/safeDefaults`` on.
+    package var keptFiles = 0
 
     package init(tablet: TabletID, transfer: UInt64, chunk: UInt64, state: State) {
         self.tablet = tablet
@@ -269,12 +272,17 @@ extension DigestReport {
 }
 
 extension SnapshotProgress {
-    /// Layout: tablet 8 · transfer 8 · chunk 8 · state 1.
+    /// The byte for ``State/received`` with kept files.
+    private static let continued: UInt8 = 3
+
+    /// Layout: tablet 8 · transfer 8 · chunk 8 · state 1 · kept files 4, if the state is 3.
     fileprivate func encode(to writer: inout ByteWriter) {
         writer.identifier(tablet)
         writer.uint64(transfer)
         writer.uint64(chunk)
-        writer.uint8(state.rawValue)
+        guard state == .received, keptFiles > 0 else { return writer.uint8(state.rawValue) }
+        writer.uint8(SnapshotProgress.continued)
+        writer.uint32(UInt32(keptFiles))
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -282,9 +290,13 @@ extension SnapshotProgress {
         transfer = try reader.uint64()
         chunk = try reader.uint64()
         let byte = try reader.uint8()
-        guard let state = State(rawValue: byte) else {
+        let isContinued = byte == SnapshotProgress.continued
+        guard let state = isContinued ? .received : State(rawValue: byte) else {
             throw .unknownKind(field: "snapshot progress", value: UInt64(byte))
         }
         self.state = state
+        guard isContinued else { return }
+        keptFiles = Int(try reader.uint32())
+        guard keptFiles > 0 else { throw .malformed("a snapshot continues after no file") }
     }
 }

@@ -43,8 +43,10 @@ struct Progress: Sendable {
     private(set) var probeEnd: LogIndex?
     /// The leader sends entries again when the follower has this index. Used in state `snapshot`.
     private var snapshotFloor = LogIndex.zero
-    /// The last index through which the logs could agree, by the follower's newest rejection.
+    /// The last index through which the logs could agree, by the newest rejection or snapshot.
     var lastHint: LogIndex?
+    /// The last entry of the snapshot that the follower receives, or has received from this leader.
+    var snapshotIndex: LogIndex?
     /// Whether this leader has ever requested a snapshot for the follower.
     private(set) var wasOfferedSnapshot = false
     /// Appends in flight, oldest first.
@@ -271,7 +273,12 @@ struct Progress: Sendable {
     mutating func snapshotEnded(at index: LogIndex?, round: UInt64) {
         guard state == .snapshot else { return }
         becomeProbe(next: max(match, index ?? match).next, round: round)
-        if index == nil { probeEnd = match.next }
+        guard let index else {
+            probeEnd = match.next
+            return snapshotIndex = nil
+        }
+        // The follower's acknowledgement can come later than this report.
+        lastHint = index
     }
 
     /// Records that the group becomes idle. The follower knows that its whole log is committed, and

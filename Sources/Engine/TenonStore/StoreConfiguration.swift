@@ -27,11 +27,10 @@ package struct StoreConfiguration: Sendable, Hashable {
     /// merge removes four. The value must exceed ``levelZeroTablesSlow``. A larger distance between
     /// both limits slows writes down more gently, but reads may have to search more tables.
     package var levelZeroTablesStall = 48
-    /// Size above which tables of level 1 move to level 2: 4 KiB to 1 TiB. The default is larger
-    /// than a tablet gets before its split.
-    package var levelBytesBase = 4 << 30
-    /// Maximum size of each deeper level, as a multiple of the level above: 2 to 100.
-    package var levelFactor = 10
+    /// Size of level 1 above which a store uses the deeper levels: 4 KiB to 1 TiB. Tables of level
+    /// 0 are merged with each other up to this size. A larger size saves rewrites, but compactions
+    /// and the disk's reserve need more space.
+    package var levelBytesBase = 128 << 20
     /// Bits in a table's bloom filter for each key: 0 (no filter) to 32. With 10 bits, about 1 % of
     /// the answers are false positives.
     package var bloomBitsPerKey = 10
@@ -67,7 +66,6 @@ package struct StoreConfiguration: Sendable, Hashable {
         try check("levelZeroTablesSlow", levelZeroTablesSlow, levelZeroTablesToCompact + 1...255)
         try check("levelZeroTablesStall", levelZeroTablesStall, levelZeroTablesSlow + 1...256)
         try check("levelBytesBase", levelBytesBase, 4 << 10...1 << 40)
-        try check("levelFactor", levelFactor, 2...100)
         try check("bloomBitsPerKey", bloomBitsPerKey, 0...32)
         try check("sliceBytes", sliceBytes, 1...64 << 20)
         try check("scanStepsMax", scanStepsMax, 1...10_000_000)
@@ -86,15 +84,9 @@ package struct StoreConfiguration: Sendable, Hashable {
     /// Number of levels in a store, including level 0.
     static let levelsMax = 7
 
-    /// Returns the maximum size of `level`, which is 1 or deeper. Above this size, tables move to
-    /// the next level.
-    func levelBytesMax(_ level: Int) -> Int {
-        var bytes = levelBytesBase
-        for _ in 1..<max(1, level) {
-            let (product, overflow) = bytes.multipliedReportingOverflow(by: levelFactor)
-            if overflow { return .max }
-            bytes = product
-        }
-        return bytes
-    }
+    /// Size up to which neighbouring stripes become one (``Stripe``).
+    var stripeBytes: Int { 2 * levelBytesBase }
+
+    /// Size above which a compaction is divided into several.
+    package var mergeBytesMax: Int { 8 * levelBytesBase }
 }

@@ -122,6 +122,7 @@ package final class NodeKeys {
         for tablet in tablets.all {
             let usage = isPlanted(.rotationSkipsTables) ? KeyUsage() : tablet.status.keyUsage
             use.stores[tablet.keyspace, default: KeyUsage()].add(usage)
+            if tablet.status.hasSnapshotRemains { use.hasSnapshotRemains = true }
         }
         for id in snapshots.travellingTablets {
             if let tablet = tablets.peek(id) { use.travelling.insert(tablet.keyspace) }

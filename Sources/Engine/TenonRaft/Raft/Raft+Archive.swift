@@ -50,12 +50,20 @@ extension Raft {
     }
 
     /// The last index that all other voters with data have acknowledged; nil unless this replica
-    /// leads.
+    /// leads. The receiver of a snapshot counts with the snapshot's index, also if it is a learner.
     package var slowestCopy: LogIndex? {
         guard role == .leader else { return nil }
-        return leadership.progress.reduce(log.lastIndex) {
-            membership.isVoter($1.replica) && !$1.member.isWitness ? min($0, $1.match) : $0
+        return leadership.progress.reduce(log.lastIndex) { slowest, progress in
+            let counts = membership.isVoter(progress.replica) || progress.snapshotIndex != nil
+            guard counts, !progress.member.isWitness else { return slowest }
+            return min(slowest, max(progress.match, progress.snapshotIndex ?? .zero))
         }
+    }
+
+    /// Reports that a snapshot through `index` is on its way to `follower`.
+    package mutating func snapshotBegan(to follower: ReplicaID, at index: LogIndex) {
+        guard role == .leader, let position = leadership.position(of: follower) else { return }
+        leadership.progress[position].snapshotIndex = index
     }
 
     /// Returns nil unless this replica leads, and `follower` waits for a snapshot.

@@ -99,6 +99,8 @@ struct ContentDigest {
     private var scannedVersion = Timestamp.zero
     /// The start of the last scan, and whether the scan pauses between its pages.
     private var start: (at: Instant, isSlow: Bool)?
+    /// The time until which other replicas may still compute the last complete digest.
+    private var othersEnd = Instant.zero
     /// The end of the present pause of the scan.
     private(set) var pauseEnd: Instant?
 
@@ -112,6 +114,8 @@ struct ContentDigest {
     private static let scheduledWaitMax = TimeSpan.seconds(30)
     /// The time in which `tenon verify` collects the digests.
     private static let collectionTime = TimeSpan.seconds(60)
+    /// The wait for the other replicas, as a multiple of the time of this replica's scan.
+    private static let othersFactor = 3
 
     var isScanning: Bool { scan != nil }
     /// Whether the last scan has reached its end.
@@ -119,7 +123,16 @@ struct ContentDigest {
 
     /// Whether `tenon verify` may still need the last scan.
     func servesOperator(now: Instant) -> Bool {
-        start.map { !$0.isSlow && (isScanning || now < $0.at + Self.collectionTime) } ?? false
+        start.map {
+            !$0.isSlow && (isScanning || now < max(othersEnd, $0.at + Self.collectionTime))
+        }
+            ?? false
+    }
+
+    /// Returns the version that the history floor must not pass, because replicas digest it for
+    /// `tenon verify`; nil if there is none. A large tablet takes longer than the retention.
+    func heldVersion(now: Instant) -> Timestamp? {
+        start?.isSlow == false && (isScanning || now < othersEnd) ? scannedVersion : nil
     }
 
     enum Step {
@@ -177,6 +190,7 @@ struct ContentDigest {
         case .done(let digest):
             self.digest = digest.value
             version = scannedVersion
+            othersEnd = now + now.since(start?.at ?? now) * Self.othersFactor
             giveUp()
             return .done
         case .historyGone:

@@ -57,6 +57,7 @@ package struct DiskReserve {
         bytes = flushBytes + needs.largestTable + (isShort ? marginBytes / 2 : logBytes.growth)
         spareBytes = max(0, freeBytes - bytes)
         largestStore = needs.largestStore
+        space.storedBytes = needs.stored
         space.update(
             freeBytes: freeBytes - needs.promised, flushBytes: flushBytes,
             isShort: freeBytes < bytes - needs.borrowed && !isPlanted(.fullLogPassesForWritten))

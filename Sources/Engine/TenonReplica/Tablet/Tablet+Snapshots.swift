@@ -9,6 +9,8 @@ extension TabletCommand {
     package enum Snapshot {
         /// Tells Raft that a follower gets no snapshot now. Raft asks again.
         case failed(to: ReplicaID)
+        /// Tells Raft that a snapshot through an entry is on its way to a follower.
+        case began(to: ReplicaID, at: LogIndex)
         /// Tells Raft that a follower has installed the snapshot through an entry.
         case installed(by: ReplicaID, at: LogIndex)
         /// Keeps the later entries, which the receiver of a snapshot needs.
@@ -20,6 +22,8 @@ extension TabletCommand {
         case reserveStore
         /// Lets the store begin jobs again.
         case releaseStore
+        /// Notes whether the files of an interrupted snapshot are on the disk.
+        case noteRemains(Bool)
     }
 }
 
@@ -28,11 +32,13 @@ extension Tablet {
     func perform(snapshot step: TabletCommand.Snapshot) {
         switch step {
         case .failed(let follower): raft.snapshotFailed(to: follower)
+        case .began(let follower, let index): raft.snapshotBegan(to: follower, at: index)
         case .installed(let follower, let index): raft.snapshotInstalled(by: follower, at: index)
         case .holdLog(let index): trimmer.snapshotHold = min(trimmer.snapshotHold ?? index, index)
         case .releaseLog: trimmer.snapshotHold = nil
         case .reserveStore: storeWork.reserve()
         case .releaseStore: storeWork.endReservation()
+        case .noteRemains(let exist): store.hasSnapshotRemains = exist
         }
     }
 
@@ -130,7 +136,8 @@ extension TabletStatus {
     /// The size of the store's tables, in bytes.
     package var diskBytes: Int { tablet.store.diskBytes }
 
-    /// The last entry that all voters with data have; nil unless this replica leads.
+    /// The last entry that all voters with data and all receivers of snapshots have or get; nil
+    /// unless this replica leads.
     package var slowestCopy: LogIndex? { tablet.raft.slowestCopy }
 
     /// Returns nil unless this replica leads, and `follower` waits for a snapshot.
@@ -143,6 +150,16 @@ extension TabletStatus {
 
     /// The folder for the files of an incoming snapshot.
     package var incomingDirectory: String { tablet.store.incomingDirectory }
+
+    /// Whether ``incomingDirectory`` has the files of an interrupted snapshot.
+    package var hasSnapshotRemains: Bool { tablet.store.hasSnapshotRemains }
+
+    /// The last entry of the log, while the replica may wait for a snapshot and has space for it;
+    /// zero while it rebuilds its store. If the index grows, the replica needs no snapshot.
+    package var indexBeforeSnapshot: LogIndex? {
+        guard !tablet.isLeader, !tablet.raft.isResting, !tablet.raft.isLogFull else { return nil }
+        return tablet.health.isRebuilding ? .zero : tablet.raft.lastPosition.index
+    }
 
     /// Whether a snapshot through `index` would help. A replica that rebuilds its store can use any
     /// snapshot that its log continues.

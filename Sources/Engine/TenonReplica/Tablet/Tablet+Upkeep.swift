@@ -12,7 +12,7 @@ extension Tablet {
 
     /// Runs the tablet's upkeep, if due. Upkeep is work that no event starts.
     ///
-    /// - Parameter tabletCount: the number of tablets in the cluster.
+    /// - Parameter tabletCount: the number of tablets in the cluster, or of its GiB if larger.
     /// - Returns: whether the upkeep was due.
     func upkeepIfDue(
         now: Instant, time: WallTime?, tabletCount: Int, into output: inout TabletOutput
@@ -165,8 +165,11 @@ extension Tablet {
         let held = max(
             machine.closedVersion(in: machine.bounds),
             Timestamp(time).earlier(by: Tablet.transactionHoldMax))
+        // A full disk needs its garbage removed.
+        let digested = raft.isLogFull ? nil : digests.content.heldVersion(now: times.lastTurn)
         let floor = history.next(
-            after: machine.historyFloor, last: min(machine.lastVersion, held, seamed), at: time,
+            after: machine.historyFloor,
+            last: min(machine.lastVersion, held, seamed, digested ?? .newest), at: time,
             now: times.lastTurn,
             scanRetention: configuration.scanRetention(tabletCount: tabletCount))
         if let floor { proposeUpkeep(.raiseHistoryFloor(to: floor)) }

@@ -2,6 +2,7 @@ package import TenonCore
 import TenonKV
 package import TenonNodeLoop
 package import TenonRaft
+import TenonStore
 import TenonWaiting
 import TenonWire
 
@@ -110,7 +111,10 @@ extension Tablet {
         if raft.nextDeadline <= now, needsTicks, mayTick() {
             raft.tick(now: now, wallTime: turn.wallTime)
         }
-        let tabletCount = turn.loop.cluster.directory.tablets.count
+        // A scan needs time for each GiB of large tablets. Most data has three copies.
+        let thirds = (turn.loop.cluster.directory.nodes.count + 2) / 3
+        let tabletCount = max(
+            turn.loop.cluster.directory.tablets.count, (store.space.storedBytes >> 30) * thirds)
         guard upkeepIfDue(now: now, time: turn.time, tabletCount: tabletCount, into: &output) else {
             return
         }

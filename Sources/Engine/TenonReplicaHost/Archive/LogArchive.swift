@@ -8,7 +8,8 @@ import TenonReplica
 import TenonStore
 import TenonWire
 
-/// Keeps trimmed entries on the disk while a voter lacks them (Rule C17). ``CatchUps`` sends them.
+/// Keeps trimmed entries on the disk while a voter or the receiver of a snapshot lacks them (Rule
+/// C17). ``CatchUps`` sends them.
 ///
 /// The archive only spares snapshots. So it is dropped whenever that is simpler or cheaper: after a
 /// restart, with a new key, on a short disk, and where a snapshot is hardly larger.
@@ -80,9 +81,9 @@ package final class LogArchive {
             if last != trimmed.previous.index { forget(tablet.id) }
         }
         let added = ArchivedRun.bytes(of: trimmed.entries, isEncrypted: false)
-        let worthwhile = tablet.status.diskBytes / 100 * loop.configuration.archivePercent
-        guard (shelves[tablet.id]?.bytes ?? 0) + added <= worthwhile, hasSpace(for: added),
-            files.waitingBytes + added <= waitingBytesMax
+        // The added entries take no further memory, because the log has just given them up.
+        guard (shelves[tablet.id]?.bytes ?? 0) + added <= bytesMax(of: tablet),
+            hasSpace(for: added), files.waitingBytes <= waitingBytesMax
         else { return giveUp(tablet.id) }
         reached(.entriesArchived)
         let runBytes = min(512 << 10, loop.configuration.store.tableBytesMax / 4)
@@ -93,6 +94,26 @@ package final class LogArchive {
             shelves[tablet.id]?.bytes += run.bytes
         }
         startJob()
+    }
+
+    private func bytesMax(of tablet: Tablet) -> Int {
+        tablet.status.diskBytes / 100 * loop.configuration.archivePercent
+    }
+
+    /// Begins to keep the entries for a follower that gets a snapshot through `index`. Its earlier
+    /// absence or failure no longer counts.
+    func keep(after index: LogIndex, of tablet: Tablet, for follower: ReplicaID) {
+        guard !isPlanted(.archiveIgnoresSnapshot) else { return }
+        tablet.perform(.snapshot(.began(to: follower, at: index)))
+        if shelves[tablet.id]?.runs.isEmpty == true { forget(tablet.id) }
+        shelves[tablet.id]?.failed.removeAll { $0 == follower }
+    }
+
+    /// Whether the archive can keep more entries of a tablet than the memory for writes should.
+    func relievesLog(of tablet: Tablet) -> Bool {
+        let least = loop.configuration.writeMemoryBytesMax / 4
+        return bytesMax(of: tablet) >= least && hasSpace(for: least)
+            && shelves[tablet.id]?.runs.isEmpty != true
     }
 
     /// Returns the last entry that this replica need not archive.
@@ -106,8 +127,9 @@ package final class LogArchive {
 
     /// The archive leaves the space for a compaction, and as much again as it takes itself.
     private func hasSpace(for added: Int) -> Bool {
-        files.runCount < Self.runsMax
-            && files.bytes + added <= space.reserve.spareBytes - space.reserve.largestStore
+        let compaction = min(space.reserve.largestStore, loop.configuration.store.mergeBytesMax)
+        return files.runCount < Self.runsMax
+            && files.bytes + added <= space.reserve.spareBytes - compaction
     }
 
     /// Entries that wait for their write take the unused memory for writes, or a quarter of it.

@@ -72,15 +72,17 @@ package final class IncomingSnapshots {
                 return tell(key, .failed, chunk: 0)
             }
             reached(.snapshotSuperseded)
-            discard(other.key)
+            interrupt(other.key)
         }
         let isNewer = tablet.status.wantsSnapshot(through: manifest.flush.index)
         guard isNewer || isPlanted(.snapshotOverNewerEntries) else {
             return tell(key, .installed, chunk: 0)
         }
         guard storeKeys.borrow(records, for: tablet) else { return tell(key, .failed, chunk: 0) }
-        transfers.append(
-            IncomingSnapshot(key: key, manifest: manifest, lastProgress: now))
+        var transfer = IncomingSnapshot(key: key, manifest: manifest, lastProgress: now)
+        transfer.mayContinue = loop.cluster.versionInForce >= .safeDefaults
+        transfers.append(transfer)
+        if !tablet.isWitness { tablet.perform(.snapshot(.noteRemains(false))) }
         pace.mayHaveWork = true
 
         loop.notice(
@@ -163,14 +165,17 @@ package final class IncomingSnapshots {
                 let piece = peers.lastBulkPiece(from: key.peer)
                 lastSign = max(lastSign, min(piece, lastSign + IncomingSnapshot.chunkWaitMax))
             }
-            if let tablet = tablets.peek(key.tablet), !tablet.status.isRebuilding,
-                tablet.appliedIndex >= transfer.manifest.flush.index
-            {
+            let isNeeded = tablets.peek(key.tablet).map {
+                $0.status.isRebuilding || $0.appliedIndex < transfer.manifest.flush.index
+            }
+            if isNeeded == false {
                 patience = OutgoingSnapshot.patience / 4
                 lastSign = transfer.lastProgress
             }
             let isLate = now.since(lastSign) > patience
-            if isLate && !transfer.isWriting { abandon(key, "its sender went silent") }
+            if isLate && !transfer.isWriting {
+                abandon(key, "its sender went silent", keepsFiles: isNeeded == true)
+            }
             writeNext(key)
         case .installing where transfer.manifest.files.isEmpty: installMetadata(key, now: now)
         case .installing: install(key, now: now)
@@ -315,12 +320,19 @@ package final class IncomingSnapshots {
         }
     }
 
-    private func abandon(_ key: SnapshotKey, _ reason: String) {
+    private func abandon(_ key: SnapshotKey, _ reason: String, keepsFiles: Bool = false) {
         loop.notice(
             .warning, .snapshotReceiveFailed, tablet: key.tablet,
             "tablet \(key.tablet): the snapshot is given up: \(reason)")
-        discard(key)
+        if keepsFiles { interrupt(key) } else { discard(key) }
         tell(key, .failed, chunk: 0)
+    }
+
+    /// Removes a snapshot, but leaves its files for the next one (``SnapshotRemains``).
+    private func interrupt(_ key: SnapshotKey) {
+        transfers.removeAll { $0.key == key }
+        guard let tablet = tablets.peek(key.tablet), !tablet.isWitness else { return }
+        tablet.perform(.snapshot(.noteRemains(true)))
     }
 
     /// Removes a snapshot that will not be installed, and deletes its files.
@@ -334,8 +346,11 @@ package final class IncomingSnapshots {
     }
 
     private func tell(_ key: SnapshotKey, _ state: SnapshotProgress.State, chunk: UInt64) {
-        let progress = SnapshotProgress(
+        var progress = SnapshotProgress(
             tablet: key.tablet, transfer: key.transfer, chunk: chunk, state: state)
+        if state == .received, let index = indexOfTransfer(key), transfers[index].mayContinue {
+            progress.keptFiles = transfers[index].receiver?.keptFiles ?? 0
+        }
         reports.sent(progress, to: key.peer)
         peers.send(.snapshotProgress(progress), to: key.peer)
     }

@@ -29,6 +29,8 @@ struct OutgoingSnapshot {
     static let patience = TimeSpan.seconds(20)
     /// The same time after a link has broken. The leader keeps its log meanwhile, if it has space.
     static let patienceAfterCut = TimeSpan.seconds(60)
+    /// The further time for each file while the receiver installs the snapshot.
+    private static let installTimePerFile = TimeSpan.milliseconds(20)
     /// Time without progress after which a transfer may have to make room for another node.
     private static let stuckAfter = TimeSpan.seconds(5)
     /// The longest time for which the checkpoint waits for a new flush.
@@ -43,6 +45,8 @@ struct OutgoingSnapshot {
     private(set) var reader: SnapshotReader?
     private(set) var lastProgress: Instant
     private var next: SnapshotPosition?
+    /// The number of first files that the receiver has from an earlier transfer.
+    private var keptFiles = 0
     private var loaded: UInt64 = 0
     private var acknowledged: UInt64 = 0
     private var isLoading = false
@@ -81,7 +85,9 @@ struct OutgoingSnapshot {
 
     /// Whether the transfer has made no progress for too long.
     func isLate(now: Instant) -> Bool {
-        now.since(lastProgress) > (wasCutSinceProgress ? Self.patienceAfterCut : Self.patience)
+        let installed = next == nil && acknowledged == loaded ? reader?.manifest.files.count : nil
+        let patience = wasCutSinceProgress ? Self.patienceAfterCut : Self.patience
+        return now.since(lastProgress) > patience + Self.installTimePerFile * (installed ?? 0)
     }
 
     /// Whether the transfer lacks a link, or its receiver writes nothing, as with a hung disk.
@@ -128,7 +134,17 @@ struct OutgoingSnapshot {
             let position = next
         else { return nil }
         isLoading = true
-        return position
+        // The first chunks leave before any answer. They never skip, so that a repeated chunk
+        // has the content of its first copy.
+        if position.file < keptFiles, loaded >= OutgoingSnapshot.window {
+            next = SnapshotPosition(file: keptFiles, offset: 0)
+        }
+        return next
+    }
+
+    /// Notes the number of first files that the receiver needs no more (Rule C11).
+    mutating func skip(files: Int) {
+        if files < reader?.manifest.files.count ?? 0 { keptFiles = max(keptFiles, files) }
     }
 
     /// Returns the bound for the bytes of the chunk that is being loaded. A chunk that is repeated
@@ -219,6 +235,8 @@ struct IncomingSnapshot {
     /// The size of the chunk that was last given to a job.
     var chunkBytes = 0
     var isInstallStarted = false
+    /// Whether the sender knows ``SnapshotProgress/keptFiles``.
+    var mayContinue = false
     var lastProgress: Instant
     /// Whether a link to the sender has broken since the last chunk.
     var wasCut = false

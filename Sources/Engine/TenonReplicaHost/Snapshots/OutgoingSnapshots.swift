@@ -16,6 +16,7 @@ package final class OutgoingSnapshots {
     private let outputs: TabletOutputs
     private let folders: ReplicaFolders
     private let pace: SnapshotPace
+    private let archive: LogArchive
 
     /// The transfers to other nodes, in the order in which they began.
     private(set) var transfers: [OutgoingSnapshot] = []
@@ -30,7 +31,7 @@ package final class OutgoingSnapshots {
 
     init(
         _ loop: NodeLoop, _ peers: Peers, _ tablets: TabletTable, _ outputs: TabletOutputs,
-        _ folders: ReplicaFolders, _ pace: SnapshotPace
+        _ folders: ReplicaFolders, _ pace: SnapshotPace, _ archive: LogArchive
     ) {
         self.loop = loop
         self.peers = peers
@@ -38,6 +39,7 @@ package final class OutgoingSnapshots {
         self.outputs = outputs
         self.folders = folders
         self.pace = pace
+        self.archive = archive
     }
 
     /// Begins a transfer to a follower, or tells Raft to ask again.
@@ -132,15 +134,15 @@ package final class OutgoingSnapshots {
     }
 
     /// Keeps the log entries after each snapshot that is being sent, because the follower needs
-    /// them.
+    /// them. The entries of a large tablet would fill the memory, and go to the archive instead.
     func holdLogs() {
         for id in exchange(&heldTablets, with: []) {
             tablets.peek(id)?.perform(.snapshot(.releaseLog))
         }
         for transfer in transfers {
-            guard let index = transfer.index, let tablet = tablets.peek(transfer.key.tablet) else {
-                continue
-            }
+            guard let index = transfer.index, let tablet = tablets.peek(transfer.key.tablet),
+                !archive.relievesLog(of: tablet)
+            else { continue }
             tablet.perform(.snapshot(.holdLog(after: index)))
             heldTablets.append(tablet.id)
         }
@@ -206,8 +208,11 @@ package final class OutgoingSnapshots {
         let reader = SnapshotReader(
             fileSystem: loop.fileSystem, directory: transfers[index].directory,
             manifest: manifest)
-        let keyspace = manifest.files.isEmpty ? nil : tablets.peek(key.tablet)?.keyspace
-        let records = keyspace.flatMap { loop.folderKeys?.records(of: $0) }
+        let source = manifest.files.isEmpty ? nil : tablets.peek(key.tablet)
+        if let source {
+            archive.keep(after: manifest.flush.index, of: source, for: transfers[index].follower)
+        }
+        let records = source.flatMap { loop.folderKeys?.records(of: $0.keyspace) }
         let first = SnapshotMessage.begin(manifest, keys: records ?? [])
         transfers[index].begin(reader, opening: first, now: now)
         if transfers[index].line == .open { peers.sendBulk(first, key) }
@@ -275,6 +280,7 @@ package final class OutgoingSnapshots {
         }
         switch progress.state {
         case .received:
+            transfers[position].skip(files: progress.keptFiles)
             guard transfers[position].acknowledge(progress.chunk, now: now) else {
                 return giveUp(key, tablet)
             }

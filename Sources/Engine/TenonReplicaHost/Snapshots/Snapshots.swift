@@ -31,6 +31,7 @@ package final class Snapshots {
     package let incoming: IncomingSnapshots
     package let catchUps: CatchUps
     package let pace = SnapshotPace()
+    private let remains: SnapshotRemains
     private var requests = Requests()
 
     init(
@@ -42,9 +43,10 @@ package final class Snapshots {
         self.gate = gate
         self.tablets = tablets
         self.archive = archive
-        outgoing = OutgoingSnapshots(loop, peers, tablets, outputs, folders, pace)
+        outgoing = OutgoingSnapshots(loop, peers, tablets, outputs, folders, pace, archive)
         incoming = IncomingSnapshots(
             loop, peers, tablets, outputs, folders, pace, storeKeys, comparisons)
+        remains = SnapshotRemains(tablets, folders)
         catchUps = CatchUps(loop, peers, tablets, idle, archive, pace)
     }
 
@@ -115,8 +117,14 @@ package final class Snapshots {
             loop.counters.snapshotBytesHeldMax, UInt64(sending + receiving))
     }
 
-    /// Tells the pace how busy the node is. Runs at each upkeep.
-    package func notePressure(now: Instant) {
+    /// Tells the pace how busy the node is, and drops files that nobody needs.
+    package func runUpkeep(now: Instant) {
+        notePressure(now: now)
+        archive.runUpkeep(now: now)
+        remains.removeNeedless(now: now)
+    }
+
+    private func notePressure(now: Instant) {
         let work = SnapshotPace.Work(
             events: Int(gate.meter.operations) + loop.log.status.syncs,
             logBytes: loop.log.status.bytesWritten)

@@ -2,8 +2,13 @@ internal import TenonCore
 
 /// The garbage of a store at one moment, as its samples show it.
 ///
-/// - Complexity: one search in each memtable for each sample. No block is read.
+/// - Complexity: one search in each memtable for each sample, or for each table of a large store.
+///   No block is read.
 struct GarbageReview {
+    /// The number of tables above which a single sample tells whether the memtables have replaced
+    /// much of a table (Rule S9).
+    private static let searchedTablesMax = 128
+
     /// Estimated bytes of tables and memtables.
     private(set) var reclaimableBytes = 0
     private(set) var retainedBytes = 0
@@ -21,7 +26,10 @@ struct GarbageReview {
         for table in store.levels.oldestFirst {
             let own = samples[table.number] ?? []
             // A purge must not rely on a memtable, because a restart replays its writes (Rule S13).
-            let (now, afterFlush) = (store.tally(own, []), store.tally(own, memtables))
+            let now = store.tally(own, [])
+            let isReplaced =
+                samples.count <= Self.searchedTablesMax || store.replacesFirst(of: own, memtables)
+            let afterFlush = isReplaced ? store.tally(own, memtables) : now
             tallies[table.number] = now
             count(afterFlush, of: table.entry.bytes)
             if afterFlush.isWorthPurging(isDiskShort: isShort) {
@@ -56,6 +64,14 @@ struct GarbageReview {
 }
 
 extension Store {
+    /// Whether `memtables` replace the first living value among `samples`.
+    fileprivate func replacesFirst(of samples: [GarbageSample], _ memtables: [Memtable]) -> Bool {
+        guard let sample = samples.first(where: { $0.death == nil && !$0.key.isEmpty }) else {
+            return false
+        }
+        return memtables.contains { $0.firstChange(of: sample.key, after: sample.version) != nil }
+    }
+
     /// Weighs `samples`, which the writes in `memtables` may have replaced.
     fileprivate func tally(_ samples: [GarbageSample], _ memtables: [Memtable]) -> GarbageTally {
         var tally = GarbageTally()

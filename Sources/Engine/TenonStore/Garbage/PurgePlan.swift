@@ -23,13 +23,22 @@ struct PurgePlan: MergePlan {
             for other in [place - 1, place + 1] where run.indices.contains(other) {
                 let size = run[other].entry.bytes
                 guard size <= bytesMax / 4, bytes + size <= bytesMax,
-                    run[other].lower.first == table.lower.first
+                    run[other].lower.first == table.lower.first,
+                    PurgePlan.keepsStripesApart(table, run[other], in: levels)
                 else { continue }
                 tables.insert(run[other], at: other < place ? 0 : tables.count)
                 bytes += size
             }
         }
         (runs, bytesNeeded) = ([tables], bytes)
+    }
+
+    /// Whether one table in place of two joins no stripes that have further tables.
+    private static func keepsStripesApart(_ one: Table, _ other: Table, in levels: Levels) -> Bool {
+        guard let first = levels.stripe(of: one), let second = levels.stripe(of: other) else {
+            return false
+        }
+        return first.lower == second.lower || first.isTable && second.isTable
     }
 
     var kind: StoreJobKind { .purge }

@@ -118,9 +118,7 @@ final class CheckpointJob: StoreJob, @unchecked Sendable {
         guard tables.count < SnapshotManifest.filesMax else {
             throw .tooManyTables(tables.count)
         }
-        var files = tables.map {
-            SnapshotFile(name: $0.number.fileName, bytes: $0.bytes, checksum: $0.checksum)
-        }
+        var files = tables.map { SnapshotFile($0) }
         files.append(
             SnapshotFile(
                 name: Manifest.fileName, bytes: manifest.count, checksum: CRC32C(manifest)))

@@ -2,20 +2,23 @@ internal import TenonCore
 
 /// Chooses the tables to merge next.
 ///
-/// Level 0: if every eighth flush started a merge into level 1, each merge would rewrite the whole
-/// tablet. So tables of level 0 are first merged with each other. They move to level 1 when they
-/// have at least as many bytes as the tables of level 1 that they overlap. Tables with system keys
-/// never overlap tables with user keys, so each key space is handled by itself.
+/// Level 0: if every eighth flush started a merge into level 1, each merge would rewrite all of a
+/// small tablet. So tables of level 0 are first merged with each other. They move to level 1 when
+/// they have at least as many bytes as the tables of level 1 that they overlap. Tables with system
+/// keys never overlap tables with user keys, so each key space is handled by itself.
 ///
-/// Deeper levels: a tablet is usually split before level 1 is full. So only a tablet that cannot be
-/// split has levels below level 1. Each compaction moves a single table down. The tables take turns
-/// in key order.
+/// Deeper levels: the ``StripePicker`` empties level 1 of a large store. The two kinds of work take
+/// turns, because all stripes can be due at once, and level 0 must not wait for them all.
 ///
 /// Source: O'Neil et al., "The log-structured merge-tree", 1996; Dayan and Idreos, "Dostoevsky",
 /// 2018, on merging small tables lazily.
 struct CompactionPicker: Sendable {
-    /// For each level, the key from which the next compaction chooses its table.
-    private var nextKeys: [[UInt8]] = Array(repeating: [], count: StoreConfiguration.levelsMax)
+    /// The bytes that the stripes may merge for each byte that a merge into level 1 reads. If they
+    /// need more, level 1 grows, and their share with it.
+    private static let stripeShare = 4
+
+    /// The bytes that the stripes may still merge before level 0 has its turn.
+    private(set) var stripeCredit = 0
 
     /// Whether the last call of `pick` found a due merge, but none that fits on the disk.
     private(set) var awaitsSpace = false
@@ -26,12 +29,28 @@ struct CompactionPicker: Sendable {
         _ configuration: StoreConfiguration
     ) -> CompactionPlan? {
         awaitsSpace = false
-        guard var due = duePlan(levels, configuration) else { return nil }
+        let stripes = StripePicker(levels, configuration)
+        var upper = CompactionPicker.levelZeroPlan(levels, configuration)
+        guard upper != nil || stripes.bytesWaiting > 0 else { return nil }
         // Only a merge drops the keys of other tablets.
-        if let userRange, !due.runs.joined().allSatisfy(userRange.holdsAll) { due.isMove = false }
-        guard due.bytesNeeded > bytesFree else { return due }
+        if let userRange, upper?.runs.joined().allSatisfy(userRange.holdsAll) == false {
+            upper?.isMove = false
+        }
+        let fitting = upper.flatMap { $0.bytesNeeded <= bytesFree ? $0 : nil }
+        let mayWait = stripeCredit > 0 && levels.levelZeroDepth < configuration.levelZeroTablesStall
+        if fitting == nil || mayWait, let plan = stripes.plan(bytesFree: bytesFree) {
+            stripeCredit = max(0, stripeCredit - plan.bytesNeeded)
+            return plan
+        }
+        if let fitting {
+            let bytes = fitting.outputLevel == 0 ? 0 : Levels.bytes(of: fitting.runs.joined())
+            stripeCredit = max(stripeCredit, CompactionPicker.stripeShare * bytes)
+            return fitting
+        }
         // The output must leave enough space for its own purge.
-        let piece = CompactionPicker.piece(of: levels, bytesMax: bytesFree / 2, configuration)
+        let piece = upper.flatMap { _ in
+            CompactionPicker.piece(of: levels, bytesMax: bytesFree / 2, configuration)
+        }
         awaitsSpace = piece == nil
         return piece
     }
@@ -53,39 +72,10 @@ struct CompactionPicker: Sendable {
         return longest.count < 2 ? nil : CompactionPlan(withinLevelZero: longest)
     }
 
-    /// Returns the best merge; nil if no merge is due. The level that exceeds its limit by the
-    /// largest factor comes first. Level 0 can exceed its limit although no merge is due: the sizes
-    /// of its tables may differ too much.
-    private mutating func duePlan(
-        _ levels: Levels, _ configuration: StoreConfiguration
-    ) -> CompactionPlan? {
-        let upper = CompactionPicker.levelZeroPlan(levels, configuration)
-        var worst = (level: 0, permille: 999)
-        if upper != nil {
-            worst.permille = levels.levelZeroDepth * 1_000 / configuration.levelZeroTablesToCompact
-        }
-        for level in 1..<StoreConfiguration.levelsMax - 1 {
-            let permille = CompactionPicker.fill(levels, level, configuration)
-            if permille > worst.permille { worst = (level, permille) }
-        }
-        return worst.level == 0 ? upper : plan(levels, worst.level)
-    }
-
-    /// Returns the size of a deeper level in thousandths of its limit; 0 if the level is within its
-    /// limit.
-    private static func fill(
-        _ levels: Levels, _ level: Int, _ configuration: StoreConfiguration
-    ) -> Int {
-        let (bytes, bound) = (levels.bytes(of: level), configuration.levelBytesMax(level))
-        return bytes > bound ? bytes * 1_000 / bound : 0
-    }
-
-    /// Returns the bytes of tables that must move until no level exceeds its limit.
+    /// Returns the bytes of tables that wait for a compaction.
     static func bytesWaiting(_ levels: Levels, _ configuration: StoreConfiguration) -> Int {
-        let upper = levelZeroPlan(levels, configuration)?.upperBytes ?? 0
-        return (1..<StoreConfiguration.levelsMax - 1).reduce(upper) { sum, level in
-            sum + max(0, levels.bytes(of: level) - configuration.levelBytesMax(level))
-        }
+        let upper = levelZeroPlan(levels, configuration)?.levelZeroInputs ?? []
+        return Levels.bytes(of: upper) + StripePicker(levels, configuration).bytesWaiting
     }
 
     /// Returns the next merge of level 0; nil if there are too few tables, or if their sizes differ
@@ -104,20 +94,29 @@ struct CompactionPicker: Sendable {
         _ tables: [Table], of levels: Levels, _ configuration: StoreConfiguration
     ) -> CompactionPlan? {
         guard tables.count >= configuration.levelZeroTablesToCompact else { return nil }
-        // Either the oldest tables move down, or all tables: a newer table must never be below an
-        // older table. Moving only the oldest tables is cheap if keys arrive in rising order.
-        let oldest = Array(tables.suffix(configuration.levelZeroTablesToCompact))
-        for sinking in [oldest, tables] {
-            let below = overlapped(by: sinking, in: levels.tables[1])
-            if isWorthRewriting(below, with: sinking) {
-                return CompactionPlan(level: 0, upper: sinking.map { [$0] }, below: below)
-            }
+        // The oldest tables move down: a newer table must never be below an older table. Moving
+        // only few of them is cheap if keys arrive in rising order. A deep store takes many at
+        // once, because each merge adds a run to its stripes.
+        let least = configuration.levelZeroTablesToCompact
+        var most = tables[...]
+        while levels.isDeep, most.count > least,
+            Levels.bytes(of: most) > configuration.mergeBytesMax
+        {
+            most.removeFirst()
+        }
+        for sinking in levels.isDeep ? [most] : [tables.suffix(least), most] {
+            guard isWorthSinking(sinking, into: levels, configuration) else { continue }
+            return CompactionPlan(
+                sinking: sinking, onto: overlapped(by: sinking, in: levels.tables[1]),
+                borders: levels.stripeBorders(every: configuration.stripeBytes))
         }
         return mergeWithinLevelZero(tables, configuration)
     }
 
     /// Returns the tables of `run` between the first and the last key of `tables`.
-    private static func overlapped(by tables: [Table], in run: [Table]) -> ArraySlice<Table> {
+    private static func overlapped(by tables: ArraySlice<Table>, in run: [Table])
+        -> ArraySlice<Table>
+    {
         guard let first = tables.first else { return [] }
         var range = (lower: first.lower, upper: first.upper)
         for table in tables {
@@ -127,10 +126,21 @@ struct CompactionPicker: Sendable {
         return run[Levels.overlapping(range.lower, range.upper, in: run)]
     }
 
-    private static func isWorthRewriting(_ below: ArraySlice<Table>, with tables: [Table]) -> Bool {
+    /// Whether `tables` are worth the rewrite of level 1, and a further run in the stripes below.
+    private static func isWorthSinking(
+        _ tables: ArraySlice<Table>, into levels: Levels, _ configuration: StoreConfiguration
+    ) -> Bool {
         // Deleted records free their space only when they are merged with their tombstones.
-        Levels.bytes(of: tables) >= Levels.bytes(of: below)
-            || tables.contains(where: \.isMostlyDeletions)
+        if tables.contains(where: \.isMostlyDeletions) { return true }
+        var bytes = Levels.bytes(of: tables)
+        let isLarge = bytes >= configuration.levelBytesBase
+        for run in levels.tables[1..<(isLarge ? 2 : levels.tables.count)] {
+            for table in overlapped(by: tables, in: run) {
+                bytes -= table.entry.bytes
+                if bytes < 0 { return false }
+            }
+        }
+        return true
     }
 
     /// Returns a merge of the newest tables into a single table. The merge takes a table only if
@@ -153,15 +163,5 @@ struct CompactionPicker: Sendable {
         if tables.count >= configuration.levelZeroTablesSlow { count = max(count, least) }
         guard count >= least else { return nil }
         return CompactionPlan(withinLevelZero: tables[..<count])
-    }
-
-    private mutating func plan(_ levels: Levels, _ level: Int) -> CompactionPlan {
-        let run = levels.tables[level]
-        let index = Levels.firstTable(endingAfter: nextKeys[level], in: run) % run.count
-        let table = run[index]
-        nextKeys[level] = table.upper
-        let next = levels.tables[level + 1]
-        let below = Levels.overlapping(table.lower, table.upper, in: next)
-        return CompactionPlan(level: level, upper: [[table]], below: next[below])
     }
 }

@@ -99,10 +99,13 @@ protocol MergePlan: Sendable {
     var levelZeroInputs: [Table] { get }
     /// The free disk space without which the merge does not begin, in bytes.
     var bytesNeeded: Int { get }
+    /// The prefixed keys at which the output begins a new table.
+    var borders: [[UInt8]] { get }
 }
 
 extension MergePlan {
     var bytesNeeded: Int { isMove ? 0 : Levels.bytes(of: runs.joined()) }
+    var borders: [[UInt8]] { [] }
 }
 
 /// Writes a frozen memtable to level 0, except for its ``AppendedKeys``.
@@ -144,36 +147,47 @@ struct DropPlan: MergePlan {
     var levelZeroInputs: [Table] { [] }
 }
 
-/// Merges tables of a level into the next level, or merges the newest tables of level 0.
+/// Merges tables of level 0 with each other or into level 1, or the runs of stripes.
 struct CompactionPlan: MergePlan {
-    let level: Int
     let outputLevel: Int
-    /// Bytes of the tables that leave their places in `level`.
-    let upperBytes: Int
     let runs: [[Table]]
-    var isMove: Bool
-    let levelZeroInputs: [Table]
+    var isMove = false
+    private(set) var levelZeroInputs: [Table] = []
+    private(set) var borders: [[UInt8]] = []
 
     /// - Parameters:
-    ///   - upper: Runs of `level`, newest first.
-    ///   - below: The tables of the next level that overlap `upper`.
-    init(level: Int, upper: [[Table]], below: ArraySlice<Table>) {
-        self.level = level
-        outputLevel = level + 1
-        upperBytes = Levels.bytes(of: upper.joined())
-        runs = below.isEmpty ? upper : upper + [Array(below)]
-        levelZeroInputs = level == 0 ? Array(upper.joined()) : []
-        isMove = below.isEmpty && CompactionPlan.canMove(Array(upper.joined()))
+    ///   - tables: The oldest tables of level 0, newest first.
+    ///   - below: The tables of level 1 that overlap `tables`.
+    init(sinking tables: ArraySlice<Table>, onto below: ArraySlice<Table>, borders: [[UInt8]]) {
+        outputLevel = 1
+        runs = tables.map { [$0] } + (below.isEmpty ? [] : [Array(below)])
+        levelZeroInputs = Array(tables)
+        self.borders = borders
+        isMove =
+            below.isEmpty && CompactionPlan.canMove(levelZeroInputs)
+            && !tables.contains { table in borders.contains { table.overlaps($0, $0) } }
     }
 
     /// - Parameter tables: Consecutive tables of level 0, newest first.
     init(withinLevelZero tables: ArraySlice<Table>) {
-        level = 0
         outputLevel = 0
-        upperBytes = Levels.bytes(of: tables)
         runs = tables.map { [$0] }
-        isMove = false
         levelZeroInputs = Array(tables)
+    }
+
+    /// - Parameter runs: Tables below level 0, newest first, with all tables down to `level` that
+    ///   they overlap.
+    init(merging runs: [[Table]], to level: Int, borders: [[UInt8]]) {
+        outputLevel = level
+        self.runs = runs
+        self.borders = borders
+    }
+
+    /// - Parameter runs: Tables below level 0, which overlap no other table down to `level`.
+    init(moving runs: [[Table]], to level: Int) {
+        outputLevel = level
+        self.runs = runs
+        isMove = true
     }
 
     /// Whether a merge of `tables` would write the same entries again. Such tables move down
@@ -191,7 +205,7 @@ struct CompactionPlan: MergePlan {
             }
     }
 
-    var kind: StoreJobKind { .compaction(fromLevel: level) }
+    var kind: StoreJobKind { .compaction(fromLevel: levelZeroInputs.isEmpty ? 1 : 0) }
     var record: FlushRecord? { nil }
     var memtable: Memtable? { nil }
 }

@@ -130,10 +130,11 @@ final class MergeJob: StoreJob, @unchecked Sendable {
             try early.write(to: context.folder)
         }
         guard !isMove, !isDrop else { return }
+        output.divide(at: plan.borders)
         if let memtable = plan.memtable {
             appendedFrom = AppendedKeys.border(
                 of: memtable, behind: context.levels, context.configuration)
-            if let appendedFrom { output.divide(at: appendedFrom) }
+            if let appendedFrom { output.divide(at: [appendedFrom]) }
         }
         try requireFreeSpace(for: plan.bytesNeeded)
         input = MergeInput(plan, context)

@@ -30,9 +30,11 @@ final class MergeOutput {
         nextTable = context.firstTable
     }
 
-    /// Makes sure that no table has keys on both sides of `border`. Call this method before the
-    /// first entry, with a border in the space of user keys.
-    func divide(at border: [UInt8]) { borders.append(border) }
+    /// Makes sure that no table has keys on both sides of one of `keys`. Call this method before
+    /// the first entry.
+    func divide(at keys: [[UInt8]]) {
+        borders = (borders + keys).sorted { compareKeys($0, $1) < 0 }
+    }
 
     /// Adds a range deletion, before the first entry.
     func add(_ deletion: RangeDeletion) { deletions.append(deletion) }
@@ -48,8 +50,7 @@ final class MergeOutput {
     /// The next table begins with `key`.
     func endTableIfDue(before key: [UInt8]) throws(StoreError) {
         while let border = borders.first, compareKeys(key, border) >= 0 {
-            borders.removeFirst()
-            if writerBytes != nil { try endTable(at: border) }
+            try endTable(at: borders.removeFirst())
         }
         guard isSplit, writerBytes ?? 0 >= tableBytesMax else { return }
         try endTable(at: key)
@@ -61,11 +62,9 @@ final class MergeOutput {
         deletions = deletions.compactMap { $0.clipped(from: border, to: nil) }
     }
 
-    /// Ends the last table. Creates a table if only range deletions are left.
+    /// Ends the last tables.
     func finish() throws(StoreError) {
-        let userKeys = [KeySpaceTag.user.rawValue]
-        if borders.first == userKeys, writerBytes != nil { try endTable(at: userKeys) }
-        if writer == nil, !deletions.isEmpty { writer = try makeWriter() }
+        for border in exchange(&borders, with: []) { try endTable(at: border) }
         try endTable(deletions)
     }
 
@@ -79,7 +78,9 @@ final class MergeOutput {
             number, in: context.folder, configuration: context.configuration, logic: context.logic)
     }
 
+    /// Ends the current table. Creates a table if there are only range deletions.
     private func endTable(_ tombstones: [RangeDeletion]) throws(StoreError) {
+        if writerBytes == nil, !tombstones.isEmpty { writer = try makeWriter() }
         guard var writer else { return }
         self.writer = nil
         writerBytes = nil

@@ -95,9 +95,7 @@ final class SnapshotInstallJob: StoreJob, @unchecked Sendable {
         guard let manifest = try Manifest.read(from: folder) else {
             throw .damaged(file: path, reason: "missing")
         }
-        let files = manifest.tables.sorted { $0.number < $1.number }.map {
-            SnapshotFile(name: $0.number.fileName, bytes: $0.bytes, checksum: $0.checksum)
-        }
+        let files = manifest.tables.sorted { $0.number < $1.number }.map { SnapshotFile($0) }
         guard files == Array(snapshot.files.dropLast()), manifest.flush == snapshot.flush else {
             throw .damaged(file: path, reason: "names other files than the snapshot has")
         }
@@ -113,7 +111,7 @@ final class SnapshotInstallJob: StoreJob, @unchecked Sendable {
         var own = entry
         own.number = nextTable
         nextTable = nextTable.next
-        let source = context.folder.incoming.path(of: entry.number.fileName)
+        let source = context.folder.incoming.path(of: SnapshotFile(entry).receivedName)
         let target = context.folder.path(of: own.number.fileName)
         try context.folder.unreferenced { fileSystem throws(FileError) in
             if try fileSystem.exists(target) { try fileSystem.remove(target) }

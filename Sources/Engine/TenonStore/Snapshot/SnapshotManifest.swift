@@ -7,6 +7,20 @@ package struct SnapshotFile: Hashable, Sendable {
     package var bytes: Int
     /// The checksum of the whole file.
     package var checksum: CRC32C
+
+    /// The name that a receiver gives the file when it is verified and durable. The name of a table
+    /// tells it from the tables of other stores, which have the same numbers.
+    var receivedName: String {
+        guard name != Manifest.fileName, !isPlanted(.snapshotKeepsForeignTable) else { return name }
+        return "\(checksum.rawValue)-\(bytes)-\(name)"
+    }
+}
+
+extension SnapshotFile {
+    /// Describes the file of a table.
+    init(_ table: TableDescription) {
+        self.init(name: table.number.fileName, bytes: table.bytes, checksum: table.checksum)
+    }
 }
 
 /// The files of a snapshot: the tables of a checkpoint, and the manifest that names them.

@@ -16,6 +16,11 @@ struct Levels: Sendable {
     private(set) var largestTableBytes = 0
     /// Maximum number of level 0 tables that a read has to search.
     private(set) var levelZeroDepth = 0
+    /// The stripes in key order, and their bytes that wait for a compaction.
+    private(set) var stripes: [Stripe] = []
+    private(set) var stripeBytesWaiting = 0
+    /// Whether a level below level 1 has tables.
+    private(set) var isDeep = false
 
     init(_ tables: [[Table]] = Array(repeating: [], count: StoreConfiguration.levelsMax)) {
         precondition(tables.count == StoreConfiguration.levelsMax, "\(tables.count) levels")
@@ -30,6 +35,9 @@ struct Levels: Sendable {
         }
         levelZeroDepth = levelZeroSpaces.map(\.count).max() ?? 0
         checkInvariants()
+        stripes = Stripe.all(of: tables)
+        stripeBytesWaiting = StripePicker.bytesWaiting(in: stripes)
+        isDeep = deepest ?? 0 > 1
     }
 
     /// The descriptions of the tables for the manifest.
@@ -60,11 +68,20 @@ struct Levels: Sendable {
     /// Returns the runs that overlap the half-open key range, newest first. Each table of level 0
     /// is a run, and so is each deeper level.
     func runs(_ lower: [UInt8], _ upper: [UInt8]) -> [[Table]] {
-        var runs: [[Table]] = []
-        for table in tables[0] where table.overlaps(lower, upper) { runs.append([table]) }
+        slices(lower, upper).map(Array.init)
+    }
+
+    /// Returns the same runs without copying them.
+    ///
+    /// - Complexity: O(tables of level 0 + log tables).
+    func slices(_ lower: [UInt8], _ upper: [UInt8]) -> [ArraySlice<Table>] {
+        var runs: [ArraySlice<Table>] = []
+        for place in tables[0].indices where tables[0][place].overlaps(lower, upper) {
+            runs.append(tables[0][place...place])
+        }
         for level in tables.dropFirst() where !level.isEmpty {
             let overlapping = Levels.overlapping(lower, upper, in: level)
-            if !overlapping.isEmpty { runs.append(Array(level[overlapping])) }
+            if !overlapping.isEmpty { runs.append(level[overlapping]) }
         }
         return runs
     }
@@ -122,8 +139,13 @@ struct Levels: Sendable {
     ///
     /// - Complexity: O(log tables).
     static func firstTable(endingAfter key: [UInt8], in run: [Table]) -> Int {
-        var low = 0
-        var high = run.count
+        firstTable(endingAfter: key, among: run[...])
+    }
+
+    /// The same for a part of a level.
+    static func firstTable(endingAfter key: [UInt8], among run: ArraySlice<Table>) -> Int {
+        var low = run.startIndex
+        var high = run.endIndex
         while low < high {
             let middle = (low + high) / 2
             if compareKeys(run[middle].upper, key) > 0 { high = middle } else { low = middle + 1 }
@@ -136,8 +158,8 @@ struct Levels: Sendable {
         _ lower: [UInt8], _ upper: [UInt8], in run: [Table]
     ) -> Range<Int> {
         let first = firstTable(endingAfter: lower, in: run)
-        var end = first
-        while end < run.count, compareKeys(run[end].lower, upper) < 0 { end += 1 }
+        var end = firstTable(endingAfter: upper, among: run[first...])
+        if end < run.count, compareKeys(run[end].lower, upper) < 0 { end += 1 }
         return first..<end
     }
 
@@ -145,12 +167,11 @@ struct Levels: Sendable {
     /// level 0, `added` takes the place of the removed tables. If no table of level 0 is removed,
     /// `added` becomes the newest.
     func replacing(_ removed: [Table], by added: [Table], in level: Int) -> Levels {
+        guard !removed.isEmpty || !added.isEmpty else { return self }
         var tables = self.tables
-        let place =
-            tables[0].firstIndex { table in removed.contains { $0 === table } } ?? 0
-        for index in tables.indices {
-            tables[index].removeAll { table in removed.contains { $0 === table } }
-        }
+        let numbers = Set(removed.map(\.number))
+        let place = tables[0].firstIndex { numbers.contains($0.number) } ?? 0
+        for index in tables.indices { tables[index].removeAll { numbers.contains($0.number) } }
         if level == 0 {
             tables[0].insert(contentsOf: added, at: place)
         } else {

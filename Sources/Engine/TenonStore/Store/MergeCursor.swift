@@ -19,6 +19,11 @@ struct MergeCursor<Supply: BlockSupply> {
 
     /// Takes both kinds of sources newest first. Call ``seek(to:_:)`` before the first use.
     init(_ memtables: [Memtable], _ runs: [[Table]], _ supply: Supply) {
+        self.init(memtables, slices: runs.map { $0[...] }, supply)
+    }
+
+    /// The same for parts of levels.
+    init(_ memtables: [Memtable], slices runs: [ArraySlice<Table>], _ supply: Supply) {
         self.memtables = memtables
         self.runs = runs.indices.map { RunCursor(runs[$0], number: $0) }
         self.supply = supply

@@ -9,6 +9,8 @@ package final class MergeSpace {
     package private(set) var isShort = false
     /// Whether a merge has begun or ended since the last measurement.
     package internal(set) var isInUse = false
+    /// The size of all stores at the last measurement.
+    package var storedBytes = 0
 
     package init() {}
 
@@ -37,6 +39,8 @@ package struct SpaceNeeds: Sendable {
     package var largestTable = 0
     /// The tables and memtables of the largest store. A node that takes the store needs as much.
     package var largestStore = 0
+    /// The tables of all stores.
+    package var stored = 0
     /// The output that running compactions and purges have written. As much is free again at their
     /// end.
     package var borrowed = 0
@@ -53,6 +57,7 @@ package struct SpaceNeeds: Sendable {
         largestTable = max(
             largestTable, store.levels.largestTableBytes, store.memtable.bytes, store.frozenBytes)
         largestStore = max(largestStore, store.levels.bytes + store.memtableBytes)
+        stored += store.levels.bytes
         borrowed += jobs.compactionBytes.written
         promised += max(0, jobs.compactionBytes.needed - jobs.compactionBytes.written)
     }

@@ -45,7 +45,7 @@ struct PageScan {
     mutating func runForward() -> StoreRead<StorePage> {
         guard compareKeys(lower, upper) < 0 else { return .ready(page) }
         let supply = MemorySupply(pinned: blocks, cache: store.cache, readahead: .forward)
-        var merge = Cursor(store.memtables, store.runs(lower, upper, at: time), supply)
+        var merge = Cursor(store.memtables, slices: store.runs(lower, upper, at: time), supply)
         merge.seek(to: lower, .newest)
         var key = lower
         while merge.isBelow(upper) {

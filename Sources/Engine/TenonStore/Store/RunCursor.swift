@@ -3,7 +3,7 @@ internal import TenonCore
 /// Iterates over a run, which is a list of tables in key order without overlaps. A run is either a
 /// table of level 0, or a whole deeper level.
 struct RunCursor {
-    private let tables: [Table]
+    private let tables: ArraySlice<Table>
     /// The number of the run for the supply.
     private let number: Int
     private var table = 0
@@ -11,7 +11,7 @@ struct RunCursor {
     /// The block with the current entry.
     private(set) var block = Block()
 
-    init(_ tables: [Table], number: Int) {
+    init(_ tables: ArraySlice<Table>, number: Int) {
         self.tables = tables
         self.number = number
     }
@@ -21,8 +21,8 @@ struct RunCursor {
         _ entry: inout CursorEntry, to key: [UInt8], _ version: Timestamp,
         _ supply: inout some BlockSupply
     ) -> CursorState {
-        table = Levels.firstTable(endingAfter: key, in: tables)
-        guard table < tables.count else { return .end }
+        table = Levels.firstTable(endingAfter: key, among: tables)
+        guard table < tables.endIndex else { return .end }
         guard
             let first = supply.firstBlock(atOrAfter: key, version, of: tables[table], inRun: number)
         else { return .blocked }
@@ -54,11 +54,11 @@ struct RunCursor {
     /// Loads a block. The first block of the next table follows the last block of a table.
     private mutating func load(_ index: Int, _ supply: inout some BlockSupply) -> CursorState {
         blockIndex = index
-        while table < tables.count, blockIndex >= tables[table].index.blockCount {
+        while table < tables.endIndex, blockIndex >= tables[table].index.blockCount {
             table += 1
             blockIndex = 0
         }
-        guard table < tables.count else { return .end }
+        guard table < tables.endIndex else { return .end }
         guard let loaded = supply.block(blockIndex, of: tables[table], inRun: number) else {
             return .blocked
         }

@@ -11,9 +11,7 @@ extension Store {
         let (first, end) = range.prefixedBounds
         let readable = configuration.scanStepsMax * BorderSearch.entryBytes
         var search = BorderSearch(from: first, upTo: end, partBytes: min(bytes, readable))
-        for table in levels.tables.joined() where table.properties.newestVersion > version {
-            search.add(table.index.outline)
-        }
+        for run in levels.slices(first, end) { search.add(run, after: version) }
         for memtable in memtables { search.add(memtable, after: version) }
         return search.borders.map { StoreKey(prefixed: $0).bytes }
     }
@@ -54,15 +52,24 @@ private struct BorderSearch {
         return found
     }
 
-    mutating func add(_ index: BlockIndex) {
-        let (start, before) = (index.firstBlock(atOrAfter: first, .newest), samples.count)
+    mutating func add(_ run: ArraySlice<Table>, after version: Timestamp) {
+        let before = samples.count
+        for table in run where table.properties.newestVersion > version {
+            guard add(table.index.outline, since: before) else { return }
+        }
+    }
+
+    /// Adds the samples of a table. Returns whether its run may continue.
+    private mutating func add(_ index: BlockIndex, since before: Int) -> Bool {
+        let start = index.firstBlock(atOrAfter: first, .newest)
         var sampled = index.offset(of: start)
         for block in start..<index.blocks.upperBound {
             let bytes = index.offset(of: block + 1) - sampled
             guard bytes >= partBytes / 4 else { continue }
-            guard take(index.lastKey(of: block), bytes: bytes, since: before) else { return }
+            guard take(index.lastKey(of: block), bytes: bytes, since: before) else { return false }
             sampled += bytes
         }
+        return true
     }
 
     mutating func add(_ memtable: Memtable, after version: Timestamp) {

@@ -7,7 +7,7 @@ extension Store {
     /// When the method returns:
     ///
     /// - The manifest, if the store has one, is durable again (Rule L3).
-    /// - Files that no manifest names are removed.
+    /// - Tables that no manifest names are removed, except for ``hasSnapshotRemains``.
     /// - The ``TableIndex`` of each table is in memory.
     ///
     /// A store that was never flushed has no manifest, and opening such a store needs no sync. The
@@ -46,9 +46,11 @@ extension Store {
                 try fileSystem.syncDirectory(directory)
             }
         }
-        return Store(
+        let store = Store(
             folder: folder, configuration: configuration, cache: cache, manifest: manifest,
             levels: levels)
+        store.hasSnapshotRemains = names.contains(StoreFolder.incomingName)
+        return store
     }
 
     /// Whether `directory` contains a store. A folder without a manifest is unfinished. Blocks the
@@ -93,20 +95,14 @@ extension Store {
         return Levels(tables)
     }
 
-    /// Removes the files of interrupted jobs: tables that the manifest does not name, and an
-    /// unfinished snapshot.
+    /// Removes the files of interrupted jobs: tables that the manifest does not name.
     private static func removeLeftovers(
         _ names: [String], _ manifest: Manifest, _ folder: StoreFolder
     ) throws(StoreError) {
-        let known = manifest.tables.map(\.number.fileName)
+        let known = Set(manifest.tables.map(\.number.fileName))
         for name in names where name.hasSuffix(TableNumber.fileSuffix) && !known.contains(name) {
             try folder.unreferenced { fileSystem throws(FileError) in
                 try fileSystem.remove(folder.path(of: name))
-            }
-        }
-        if names.contains(StoreFolder.incomingName) {
-            try folder.unreferenced { fileSystem throws(FileError) in
-                try fileSystem.removeTree(folder.incoming.path)
             }
         }
     }

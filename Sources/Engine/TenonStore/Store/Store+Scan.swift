@@ -22,15 +22,20 @@ extension Store {
     /// The further steps that a long key counts for, because a walk copies and compares its bytes.
     static func extraSteps(for key: [UInt8]) -> Int { key.count / 256 }
 
-    /// Returns the runs that may contain keys of the half-open range, newest first. Leaves out the
+    /// The number of tables from which a scan checks only the start of a run for hidden tables.
+    private static let longRunTables = 64
+
+    /// Returns the runs that may contain keys of the half-open range, newest first. Leaves out
     /// tables that a range tombstone hides from a read at `time`.
-    func runs(_ lower: [UInt8], _ upper: [UInt8], at time: Timestamp) -> [[Table]] {
-        let runs = levels.runs(lower, upper)
+    func runs(_ lower: [UInt8], _ upper: [UInt8], at time: Timestamp) -> [ArraySlice<Table>] {
+        let runs = levels.slices(lower, upper)
         guard hasRangeDeletions else { return runs }
+        func isHidden(_ table: Table) -> Bool {
+            levels.isHidden(table, at: time) || memtable.tombstones.hides(table, at: time)
+        }
         return runs.map { run in
-            run.filter {
-                !levels.isHidden($0, at: time) && !memtable.tombstones.hides($0, at: time)
-            }
+            guard run.count < Store.longRunTables else { return run.drop(while: isHidden) }
+            return Array(run).filter { !isHidden($0) }[...]
         }
     }
 
@@ -49,7 +54,7 @@ extension Store {
             memtable.copyKey(of: node, to: &key)
             include(key)
         }
-        for run in levels.runs(lower, bound) {
+        for run in levels.slices(lower, bound) {
             if let key = Store.lastKey(below: bound, in: run, &supply) { include(key) }
         }
         guard supply.missing.isEmpty else { return .needs(supply.missing) }
@@ -59,7 +64,7 @@ extension Store {
     /// Returns the last key below `bound` in a run of tables. Also returns nil if a block is
     /// missing.
     private static func lastKey(
-        below bound: [UInt8], in run: [Table], _ supply: inout MemorySupply
+        below bound: [UInt8], in run: ArraySlice<Table>, _ supply: inout MemorySupply
     ) -> [UInt8]? {
         for table in run.reversed() {
             guard let index = supply.firstBlock(atOrAfter: bound, .newest, of: table) else {

@@ -5,7 +5,7 @@ package struct StoreStatus: Hashable, Sendable {
     /// Number of tables in each level, from level 0 to the deepest level with a table.
     package var tablesPerLevel: [Int]
     package var memtableBytes: Int
-    /// Bytes of tables that compactions must move until no level exceeds its limit.
+    /// Bytes of tables that wait for a compaction.
     package var compactionBytes: Int
     /// Memory for the outlines, samples and range tombstones of open tables, in bytes.
     package var pinnedBytes: Int

@@ -46,6 +46,9 @@ package final class Store {
     var mayHaveForeignTables = false
     /// Whether tables that reach beyond ``userRange`` are rewritten at once (``shed(from:)``).
     var isShedding = false
+    /// Whether ``incomingDirectory`` has the files of an interrupted snapshot, with which the next
+    /// snapshot may continue. The caller removes the folder if no snapshot comes.
+    package var hasSnapshotRemains = false
     /// The compaction that the last call of ``nextJob(canBegin:hasTurn:)`` has held back.
     package internal(set) var waitingCompaction: CompactionUrgency?
     /// The jobs that have begun and not ended.

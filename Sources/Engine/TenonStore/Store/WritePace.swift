@@ -91,7 +91,10 @@ extension Store {
             // Its writers then get a quarter of the space that the merge frees, instead of waiting
             // for the end of the merge.
             let promised = merge.levelZeroBytesFreed / 2 * (left * 1_000 / total + 1) / 1_000
-            levelZeroPace.merged(done, of: left, room: max(space, promised))
+            // The space must last until level 0 has had its turn.
+            let isDeep = merge.kind == .compaction(fromLevel: 1)
+            let later = isDeep ? picker.stripeCredit + levels.bytes(of: 0) : 0
+            levelZeroPace.merged(done, of: left + later, room: max(space, promised))
         }
     }
 }

@@ -7,7 +7,7 @@ package actor VerificationPace {
     /// The largest number of tablets that are verified at the same time.
     static let tabletsMax = 32
     /// The size of the tablets that a node digests at the same time, in bytes. A larger tablet has
-    /// its nodes to itself, because its digest must be ready within the retention.
+    /// its nodes to itself, because its digest holds its history.
     static let nodeBytesMax: UInt64 = 256 << 20
 
     /// The window for the pages of all scans.

@@ -12,8 +12,7 @@ struct Verify: AsyncParsableCommand {
         abstract: "Check that all replicas have the same data, byte for byte.",
         discussion: """
             Each replica hashes its data at one version. The command also scans the tablet at \
-            this version, and compares all hashes. The cluster keeps serving meanwhile. If reading \
-            a tablet takes longer than the nodes' --retention, raise that setting.
+            this version, and compares all hashes. The cluster keeps serving meanwhile.
 
             Without the right to scan, the command only compares the replicas with each other.
 
@@ -23,7 +22,7 @@ struct Verify: AsyncParsableCommand {
         example: "tenon verify --json")
 
     @OptionGroup var connection: ConnectionOptions
-    @Option(help: .time("The longest time for one tablet (default: 60s)."))
+    @Option(help: .time("The longest time for one tablet (default: 60s for each GiB)."))
     var patience: TimeOption?
     @OptionGroup var output: Output
 
@@ -81,10 +80,11 @@ struct Verify: AsyncParsableCommand {
         let pace = VerificationPace(asking: client)
         let replicas = try await pace.status().nodes.flatMap { $0.status?.tablets ?? [] }
         let bytes = Dictionary(replicas.map { ($0.tablet, $0.bytesOnDisk) }, uniquingKeysWith: max)
-        let patience = patience?.duration ?? .seconds(60)
         var results: [TabletID: TabletVerification] = [:]
         for group in VerificationPace.groups(of: tablets, bytes: bytes) {
             Console.progress("tablet \(group[0].id), \(earlier + results.count) verified")
+            let gibibytes = group.compactMap { bytes[$0.id] }.reduce(0, max) >> 30
+            let patience = patience?.duration ?? .seconds(60 * (gibibytes + 1))
             let verified = try await group.map(width: group.count) {
                 try await TabletVerification.attempt(
                     $0, in: directory, client, pace, patience: patience)
