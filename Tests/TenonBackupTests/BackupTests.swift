@@ -38,7 +38,7 @@ import Testing
 
     /// Returns the batches of a restore.
     private func batches(_ plan: RestorePlan) async throws -> [[StateReader.Record]] {
-        var reader = RestoreBatches(plan, in: target, recordsMax: 3)
+        var reader = RestoreBatches(plan, in: target, tablets: 8, recordsMax: 3)
         var batches: [[StateReader.Record]] = []
         while let batch = try await reader.next() { batches.append(batch.records) }
         return batches
@@ -202,6 +202,20 @@ import Testing
             _ = try await agent.runRound()
         }
         #expect(try await Catalog(of: target).manifests.last?.parts.count == lanes)
+        try await compare(with: cluster)
+    }
+
+    @Test(arguments: [false, true])
+    func `one large tablet is copied in lanes, each with its own TTLs`(isHasty: Bool) async throws {
+        let cluster = ModelCluster(seed: 1, oldWrites: 0)
+        try await cluster.create("a")
+        try await cluster.write(800)
+        await cluster.split(at: [])
+        try await cluster.flush()
+        var agent = try await agent(of: cluster, isHasty: isHasty)
+        _ = try await complete(&agent)
+        #expect(try await Catalog(of: target).manifests.first?.parts.count == Lanes.width)
+        #expect(await cluster.orderedExpiryPages > 0)
         try await compare(with: cluster)
     }
 

@@ -48,7 +48,13 @@ actor ModelCluster: BackupSource {
     private var showsRules = true
     private(set) var audit: [AuditLog.Stored] = []
 
-    init(seed: UInt64) {
+    /// The number of writes before the cluster's upgrade.
+    private let oldWrites: Int
+    /// The pages of expiries that have followed the order of keys.
+    private(set) var orderedExpiryPages = 0
+
+    init(seed: UInt64, oldWrites: Int = 400) {
+        self.oldWrites = oldWrites
         random = SeededGenerator(seed: seed)
         cluster = ClusterID(high: 1, low: seed)
     }
@@ -59,6 +65,7 @@ actor ModelCluster: BackupSource {
         var configuration = StoreConfiguration()
         // Small steps, so that a few keys need many pages.
         (configuration.blockBytes, configuration.scanStepsMax) = (512, 16)
+        configuration.tableBytesMax = 4 << 10
         let store = try Store.open(
             fileSystem: SimulatedDisk(seed: 1), directory: "/data/tablet",
             configuration: configuration, cache: BlockCache(bytesMax: 1 << 10))
@@ -147,6 +154,23 @@ actor ModelCluster: BackupSource {
         try write(5)
     }
 
+    /// Writes the memtables to tables, whose sizes a replica can measure.
+    func flush() throws {
+        for space in spaces.values {
+            space.store.freezeMemtable(flush: try space.machine.prepareFlush(configuration: ""))
+            while let job = space.store.nextJob() {
+                var progress = try job.runSlice()
+                while case .more = progress { progress = try job.runSlice() }
+                if case .finished(let result) = progress {
+                    space.store.install(result)
+                } else {
+                    space.store.queueForManifest(job)
+                }
+            }
+            space.machine.flushFinished()
+        }
+    }
+
     func forgetHistory() throws {
         for id in spaces.keys { try apply(.raiseHistoryFloor(to: now), to: id) }
     }
@@ -203,7 +227,8 @@ actor ModelCluster: BackupSource {
         guard let machine = spaces[id]?.machine else { return }
         wait(.milliseconds(100))
         // The cluster is upgraded after a while, so its tables have both forms of range deletions.
-        var batch = CommandBatchBuilder(clusterVersion: history.count < 400 ? .first : .newest)
+        var batch = CommandBatchBuilder(
+            clusterVersion: history.count < oldWrites ? .first : .newest)
         batch.append(Bytes(Command(operation: operation).encoded()))
         let entry = Entry(
             index: machine.appliedIndex.next, term: Term(1), kind: .commands,
@@ -318,6 +343,9 @@ actor ModelCluster: BackupSource {
             case .ready(.failure(let error)):
                 throw TenonError(.historyGone, .notApplied, "\(error)")
             case .ready(.success(var page)):
+                if request.subject == .expiries, page.next != nil, page.position == nil {
+                    orderedExpiryPages += 1
+                }
                 if page.next == nil, part.keys != request.keys { page.next = tablet.upper }
                 if skipsItem, request.subject == .values { page.items = page.items.dropLast() }
                 page.present = now

@@ -17,6 +17,9 @@ package struct BackupRequest: Hashable, Sendable {
         /// Keys that divide the first ``values`` into ranges of about one page, so that an agent can
         /// read several pages at once.
         case borders
+        /// A key that divides the ``values`` into halves, and their size as the digest's bytes. Only
+        /// from ``ClusterVersion/safeDefaults`` on.
+        case middle
 
         /// Whether a position is a time, and so depends on the keys that the tablet has (Rule M7).
         package var isOrderedByTime: Bool { self == .expiries || self == .rangeDeletions }

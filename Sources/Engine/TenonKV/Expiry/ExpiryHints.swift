@@ -19,6 +19,9 @@ package struct ExpiryHints {
     private(set) var reviewStart: StoreKey?
     /// False only if each expiry has its ``LifetimeRow``.
     package private(set) var isAdopting = false
+    /// A version from which each value with an expiry had its ``LifetimeRow``, unless
+    /// ``isAdopting``.
+    var adoptedAt = Timestamp.zero
     /// Whether the flush record from which the replica started states the end of the adoption.
     var wasAdopted = false
 

@@ -26,6 +26,20 @@ struct LifetimeRow {
         return .system(Bytes(writer.take()))
     }
 
+    /// Returns the first user key of a row.
+    static func userKey(of row: Bytes) -> Bytes { row[1..<row.count] }
+
+    /// Returns all expiries in the value of a row, with their whole keys.
+    static func expiries(in stored: Bytes, of row: Bytes) -> [Expiry] {
+        var reader = ByteReader(stored)
+        var found: [Expiry] = []
+        while var next = try? Expiry(from: &reader) {
+            next.key = Bytes(userKey(of: row).array + next.key.array)
+            found.append(next)
+        }
+        return found
+    }
+
     /// Decodes the row for a user key. An invalid expiry is left out: its value still expires by
     /// its row in the order of due times.
     init(of key: Bytes, _ stored: Bytes?) {

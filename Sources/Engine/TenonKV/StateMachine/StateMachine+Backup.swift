@@ -30,7 +30,10 @@ extension StateMachine {
             case .values, .digest:
                 request.after.map { changes(request, after: $0, blocks) } ?? values(request, blocks)
             case .borders: .ready(borders(request))
+            case .middle: .ready(middle(request))
             case .rangeDeletions: .ready(rangeDeletions(request))
+            case .expiries where readsLifetimeRows(for: request):
+                lifetimes(request, blocks, bytesMax: expiryBytesMax)
             case .expiries: try expiries(request, blocks, bytesMax: expiryBytesMax)
             }
         switch found {
@@ -83,6 +86,15 @@ extension StateMachine {
         return page
     }
 
+    private func middle(_ request: BackupRequest) -> BackupPage {
+        var page = BackupPage()
+        guard let middle = store.middleKey(from: request.keys.lower, upTo: request.keys.upper)
+        else { return page }
+        page.items = [BackupItem(middle.key, at: request.through, .put(Bytes()))]
+        page.digest.bytes = UInt64(middle.bytesBelow + middle.bytesFrom)
+        return page
+    }
+
     private func changes(_ request: BackupRequest, after: Timestamp, _ blocks: PinnedBlocks)
         -> StoreRead<BackupPage>
     {
@@ -125,6 +137,49 @@ extension StateMachine {
         }
         if page.position != nil { page.next = request.keys.lower }
         return page
+    }
+
+    /// Whether the expiries of a request are read in the order of keys.
+    ///
+    /// The rows in the order of time must all be read for each range of keys, which takes too long
+    /// in a large tablet. But only they have the values that ended before a merge or an adoption.
+    private func readsLifetimeRows(for request: BackupRequest) -> Bool {
+        let keys = request.keys
+        guard request.after == nil, request.position?.row.isEmpty ?? true, !expiries.isAdopting,
+            request.through >= max(expiries.adoptedAt, merge.lastVersion),
+            max(keys.lower.count, keys.upper?.count ?? 0) < Limits.keyBytesMax
+        else { return false }
+        let rows = StateMachine.expiryRange(from: .zero, itemsMax: 1)
+        return store.bytesOnDisk(in: rows) > store.configuration.tableBytesMax
+    }
+
+    /// Returns the expiries of the first keys. The page has a position only within a single key.
+    private func lifetimes(_ request: BackupRequest, _ blocks: PinnedBlocks, bytesMax: Int)
+        -> StoreRead<BackupPage>
+    {
+        let rows = StoreRange(
+            from: LifetimeRow.key(of: request.keys.lower),
+            to: request.keys.upper.map(LifetimeRow.key) ?? .system([LifetimeRow.tag + 1]))
+        var walk = VersionWalk(rows, at: request.position?.version ?? .newest)
+        switch store.changes(
+            &walk, in: Timestamp.zero.next...Timestamp.newest,
+            bytesMax: min(bytesMax, StateMachine.backupPageBytes), blocks: blocks)
+        {
+        case .needs(let read): return .needs(read)
+        case .ready(let found):
+            var page = BackupPage()
+            for case .put(let row, let stored) in found.map(\.change) {
+                page.items += LifetimeRow.expiries(in: stored, of: row)
+                    .filter { $0.version <= request.through }
+                    .map { BackupItem($0.key, at: $0.version, .expiry(due: $0.due)) }
+            }
+            guard !walk.isFinished else { return .ready(page) }
+            page.next = LifetimeRow.userKey(of: walk.place.key)
+            if page.next == request.keys.lower {
+                page.position = BackupPage.Position(version: walk.place.version)
+            }
+            return .ready(page)
+        }
     }
 
     /// A transaction over tablets records an expiry after the version of its value. So the walk

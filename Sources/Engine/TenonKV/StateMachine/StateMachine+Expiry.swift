@@ -206,6 +206,7 @@ extension StateMachine {
                 }
                 if !isMarked || !bounds.contains(expiry.key) { strays.append(expiry) }
             }
+            if expiries.isAdopting { expiries.adoptedAt = lastVersion }
             expiries.continueReview(at: strays.first.map(row) ?? page.rest?.lower)
             return .ready(strays)
         }

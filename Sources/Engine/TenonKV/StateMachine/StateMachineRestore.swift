@@ -66,6 +66,7 @@ package struct StateMachineRestore {
         case .ready(let page) where StateMachine.isExpiryRow(range.lower.bytes):
             // The expiries stay in the store.
             if page.rows.count > 0 || page.rest != nil { machine.expiries.noteUnknownRows() }
+            machine.expiries.adoptedAt = machine.lastVersion
             ranges.removeFirst()
             return .more
         case .ready(let page):

@@ -1,7 +1,8 @@
 import TenonCore
 import TenonWire
 
-/// Divides the work of a round into *lanes*: neighbouring tablets that one task copies.
+/// Divides the work of a round into *lanes*: neighbouring tablets, or pieces of a large tablet,
+/// that one task copies.
 enum Lanes {
     /// Neighbouring keys of one keyspace.
     typealias Range = (keyspace: KeyspaceID, keys: KeyInterval)

@@ -141,7 +141,7 @@ struct Round: Sendable {
     private func copyValues(
         of ranges: [Lanes.Range], at version: Timestamp, until end: ContinuousClock.Instant
     ) async throws -> Outcome {
-        let lists = ranges.map { tablets(of: $0.keyspace, in: $0.keys) }
+        let lists = try await halved(ranges.map { tablets(of: $0.keyspace, in: $0.keys) })
         let lanes = Array(Lanes.divide(lists, into: Lanes.width).enumerated())
         let isCut = Locked(false)
         var outcome = try await lanes.map(width: Lanes.width) { place, lane in
@@ -154,6 +154,38 @@ struct Round: Sendable {
         // `lost` lists only broken chains. The next round finds the ranges without a chain.
         outcome.lost = []
         return outcome
+    }
+
+    /// Halves the largest tablets until each lane has a piece, or all pieces are small.
+    private func halved(_ lists: [[TabletDescriptor]]) async throws -> [[TabletDescriptor]] {
+        var lists = lists
+        while directory.logic.inForce >= .safeDefaults, lists.joined().count < Lanes.width {
+            var largest: (list: Int, place: Int, middle: Bytes, bytes: UInt64)?
+            for (list, pieces) in lists.enumerated() {
+                for (place, piece) in pieces.enumerated() {
+                    guard let (key, bytes) = try await middle(of: piece),
+                        bytes > largest?.bytes ?? 2 * settings.chunkBytes
+                    else { continue }
+                    largest = (list, place, key, bytes)
+                }
+            }
+            guard let (list, place, middle, _) = largest else { break }
+            lists[list].insert(lists[list][place], at: place)
+            lists[list][place].upper = middle
+            lists[list][place + 1].lower = middle
+        }
+        return lists
+    }
+
+    /// Returns the middle and the size of a piece; nil if they are unknown, which costs only time.
+    private func middle(of piece: TabletDescriptor) async throws -> (key: Bytes, bytes: UInt64)? {
+        guard !silent.contains(piece.id) else { return nil }
+        let request = BackupRequest(.middle, of: piece.keys, after: nil, through: through)
+        let page = try? await source.backupPage(request, of: piece.keyspace)
+        try Task.checkCancellation()
+        guard let page, let key = page.items.first?.key, key > piece.lower, piece.keys.contains(key)
+        else { return nil }
+        return (key, page.digest.bytes)
     }
 
     /// Copies neighbouring tablets. A tablet that cannot be read ends a part, and the next tablet

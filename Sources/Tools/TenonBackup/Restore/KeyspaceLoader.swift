@@ -1,6 +1,7 @@
 import TenonClient
 import TenonCore
 import TenonText
+import TenonWire
 
 /// Writes the records of a plan to a keyspace, and compares the keyspace with the plan.
 struct KeyspaceLoader: Sendable {
@@ -50,7 +51,9 @@ struct KeyspaceLoader: Sendable {
     ///
     /// - Parameter progress: receives the number of bytes so far.
     func load(progress: (Int) -> Void) async throws {
-        var batches = RestoreBatches(plan, in: target)
+        let directory = try await client.describe(notBefore: .zero)
+        let tablets = directory.keyspace(named: keyspace.name).map { directory.tablets(of: $0.id) }
+        var batches = RestoreBatches(plan, in: target, tablets: tablets?.count ?? 1)
         try await withThrowingTaskGroup(of: Void.self) { group in
             let pace = BulkPace()
             var (underWay, total) = (0, 0)

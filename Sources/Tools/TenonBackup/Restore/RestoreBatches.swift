@@ -12,8 +12,14 @@ struct RestoreBatches {
     private var readers: [StateReader]
 
     /// Prepares batches of at most `recordsMax` records.
-    init(_ plan: RestorePlan, in target: any BackupTarget, recordsMax: Int = batchRecords) {
-        let ranges = plan.ranges(atMost: BulkPace.widthMax)
+    ///
+    /// - Parameter tablets: the number of tablets that take the records. There are no more ranges,
+    ///   because a tablet needs no compaction if its keys arrive in their order.
+    init(
+        _ plan: RestorePlan, in target: any BackupTarget, tablets: Int,
+        recordsMax: Int = batchRecords
+    ) {
+        let ranges = plan.ranges(atMost: min(tablets, BulkPace.widthMax))
         readers = ranges.map { StateReader(plan, in: target, keys: $0, oneOf: ranges.count) }
         self.recordsMax = recordsMax
     }
