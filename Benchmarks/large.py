@@ -2,11 +2,13 @@
 
 import argparse
 import contextlib
+import hashlib
 import json
 import os
 import random
 import resource
 import shlex
+import shutil
 import sys
 import tempfile
 import threading
@@ -16,9 +18,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from cluster import Cluster
-from commands import Failure, run
+from commands import Failure, eventually, run
 
 MEMORY_MIB, DESCRIPTORS, KEY_DIGITS, GETS = 128, 1_024, 12, 20_000
+TABLET_MEMORY_MIB, WRITES_PER_SECOND = 256, 2_000
 
 
 def load(cluster: Cluster, numbers: range, value_bytes: int) -> None:
@@ -36,14 +39,18 @@ def counter(cluster: Cluster, name: str) -> int:
 
 
 @contextlib.contextmanager
-def sampling_memory(process: Path, mebibytes: list[int]) -> Iterator[None]:
+def sampling_memory(cluster: Cluster, mebibytes: list[int]) -> Iterator[None]:
     """Samples the allocated memory. The kernel can drop the pages of the program's files."""
     is_over = threading.Event()
 
     def sample() -> None:
         while not is_over.wait(0.02):
-            lines = (process / "status").read_text().splitlines()
-            mebibytes.extend(int(x.split()[1]) >> 10 for x in lines if x.startswith("RssAnon:"))
+            # A node can be stopped, or about to write its number.
+            with contextlib.suppress(OSError, IndexError):
+                for process in filter(Path.exists, cluster.processes()):
+                    lines = (process / "status").read_text().splitlines()
+                    sizes = (line.split()[1] for line in lines if line.startswith("RssAnon:"))
+                    mebibytes.extend(int(size) >> 10 for size in sizes)
 
     with ThreadPoolExecutor(1) as pool:
         sampler = pool.submit(sample)
@@ -80,7 +87,7 @@ def large_node(gigabytes: float, folder: Path) -> bool:
     with Cluster("--nodes", 1, settings=[f"memory-bytes={MEMORY_MIB}MiB"], folder=folder) as node:
         for end in records // 10, records:
             begin = time.monotonic()
-            with sampling_memory(node.processes()[0], peaks):
+            with sampling_memory(node, peaks):
                 load(node, range(done, end), 100)
             print(f"{end / 1e7:g} GB: {(end - done) / (time.monotonic() - begin):.0f} records/s")
             done = end
@@ -90,7 +97,7 @@ def large_node(gigabytes: float, folder: Path) -> bool:
             node.control("restart", "n1")
             node.tenon("put", "first-write", 1, "--timeout", "1m")
             print(f"  the first write after a crash takes {time.monotonic() - begin:.1f} s")
-            with sampling_memory(node.processes()[0], peaks):
+            with sampling_memory(node, peaks):
                 print(f"  {measure_gets(node, end)}")
             tables, pinned = len(list(folder.rglob("*.table"))), counter(node, "replicaMemoryBytes")
             print(f"  {tables} tables, {pinned / 2**20:.1f} MiB for replicas, peak {max(peaks)} MiB")
@@ -117,8 +124,145 @@ def absence(gigabytes: float, folder: Path) -> bool:
     return sent <= 1.5 * gigabytes / 4
 
 
+class Overwrites:
+    """Overwrites random keys with even numbers, until the end of a `with` block."""
+
+    def __init__(self, cluster: Cluster, records: int) -> None:
+        self.cluster, self.records = cluster, records
+        self.acknowledged: list[int] = []
+        self.slowest = 0.0
+        self.is_over, self.pool = threading.Event(), ThreadPoolExecutor(1)
+
+    def __enter__(self) -> "Overwrites":
+        self.writer = self.pool.submit(self.write)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.is_over.set()
+        self.pool.shutdown()
+        self.writer.result()
+
+    def write(self) -> None:
+        seconds = 0.0
+        while not self.is_over.wait(max(0, 1 - seconds)):
+            numbers = [random.randrange(0, self.records, 2) for _ in range(WRITES_PER_SECOND)]
+            puts = (
+                {"op": "put", "key": f"{n:0{KEY_DIGITS}}", "value": "-" + os.urandom(500).hex()}
+                for n in numbers
+            )
+            feed, begin = [json.dumps(put) + "\n" for put in puts], time.monotonic()
+            answers = list(self.cluster.lines("pipe", "--timeout", "30s", feed=feed))
+            seconds = time.monotonic() - begin
+            if sum(json.loads(answer)["ok"] for answer in answers) != len(numbers):
+                raise Failure("a put has failed")
+            self.acknowledged += numbers
+            self.slowest = max(self.slowest, seconds)
+
+
+@contextlib.contextmanager
+def timed(step: str) -> Iterator[None]:
+    begin = time.monotonic()
+    yield
+    print(f"  {step}: {time.monotonic() - begin:.0f} s")
+
+
+def received_tables(folder: Path) -> dict[str, tuple[int, int]]:
+    """Returns the size and the time of each whole table of a node's incoming snapshot."""
+    found = {}
+    for file in folder.glob("cell-0/tablets/2-*/incoming/*-*.table"):
+        with contextlib.suppress(FileNotFoundError):
+            status = file.stat()
+            found[file.name] = status.st_size, status.st_mtime_ns
+    return found
+
+
+def replace_node(cluster: Cluster, size: int) -> bool:
+    """Replaces n3, and interrupts the snapshot twice. Returns whether it has continued."""
+    folder = cluster.folder / "n4"
+
+    def wait_for(least: int) -> dict[str, tuple[int, int]]:
+        end = time.monotonic() + 60 + size / 5e6
+        while sum(length for length, _ in (tables := received_tables(folder)).values()) < least:
+            if time.monotonic() > end:
+                raise Failure(f"n4 has not received {least} bytes of a snapshot")
+            time.sleep(0.02)
+        return tables
+
+    def cut() -> None:
+        link = "--node", cluster.leader(), "--to", "n4"
+        cluster.tenon("drill", "inject", "link", *link, "--cut", "--for", "5s")
+
+    def crash() -> None:
+        cluster.control("kill", "n4")
+        cluster.control("restart", "n4")
+
+    cluster.control("kill", "n3")
+    cluster.control("add")
+    cluster.tenon("node", "replace", "n3", "n4", "--no-wait")
+    has_continued, before = True, wait_for(size // 8)
+    for name, fault, share in ("a crash", crash, 0.4), ("a cut link", cut, 0.8):
+        fault()
+        after = wait_for(int(size * share))
+        kept = sum(after.get(file) == state for file, state in before.items())
+        print(f"  after {name}, the snapshot keeps {kept} of {len(before)} tables")
+        has_continued, before = has_continued and 2 * kept > len(before), after
+    eventually(lambda: len(cluster.status()) == 3, 60 + size / 5e6, what="n3 is gone", pause=1)
+    return has_continued
+
+
+def content(cluster: Cluster) -> tuple[int, str, set[int]]:
+    """Returns the number of records, a digest of the odd ones, and the overwritten keys."""
+    count, digest, overwritten = 0, hashlib.sha256(), set()
+    for record in map(json.loads, cluster.lines("export")):
+        count += 1
+        if int(record["key"]) % 2:
+            digest.update(f"{record['key']}={record['value']};".encode())
+        elif record["value"].startswith("-"):
+            overwritten.add(int(record["key"]))
+    return count, digest.hexdigest(), overwritten
+
+
+def tablet(gigabytes: float, folder: Path) -> bool:
+    records, backup = int(gigabytes * 1e9 / 1_000), folder.with_name("backup")
+    settings = [f"memory-bytes={TABLET_MEMORY_MIB}MiB"]
+    peaks: list[int] = []
+    print(f"one tablet with {gigabytes:g} GB, beside {WRITES_PER_SECOND} puts/s")
+    with (
+        Cluster("--enable-fault-injection", settings=settings, folder=folder) as cluster,
+        sampling_memory(cluster, peaks),
+    ):
+        with timed("import"):
+            load(cluster, range(records), 1_000)
+        with Overwrites(cluster, records) as writes:
+            with timed("replace a node"):
+                has_continued = replace_node(cluster, records * 1_000)
+            with timed("verify"):
+                cluster.tenon("verify")
+            required = set(writes.acknowledged)
+            with timed("back up"):
+                cluster.tenon("backup", "run", "--to", backup, "--once")
+            if (count := len(cluster.tablets("default"))) != 1:
+                raise Failure(f"the keyspace has {count} tablets: is the disk too small?")
+            with timed("split"):
+                cluster.tenon("tablet", "split", "default", "--at", f"{records // 2:0{KEY_DIGITS}}")
+        print(f"  the slowest {WRITES_PER_SECOND} puts took {writes.slowest:.1f} s")
+        with timed("export"):
+            original = content(cluster)
+    shutil.rmtree(folder)
+    with Cluster(settings=settings, folder=folder) as cluster, sampling_memory(cluster, peaks):
+        with timed("restore"):
+            cluster.tenon("restore", "--from", backup)
+        restored = content(cluster)
+    if original[0] != records or original[2] != set(writes.acknowledged):
+        raise Failure("the cluster has lost a write")
+    if restored[:2] != original[:2] or not required <= restored[2] <= original[2]:
+        raise Failure("the restore is incomplete")
+    print(f"  all {records} records are restored, and a node allocates {max(peaks)} MiB at most")
+    return has_continued and max(peaks) <= TABLET_MEMORY_MIB
+
+
 def main() -> int:
-    parts = {"absence": (absence, 4.0), "load": (large_node, 20.0)}
+    parts = {"absence": (absence, 4.0), "load": (large_node, 20.0), "tablet": (tablet, 5.0)}
     parser = argparse.ArgumentParser(prog="Benchmarks/large")
     parser.add_argument("--dir", default=".")
     parser.add_argument("parts", nargs="*", default=list(parts))

@@ -312,6 +312,21 @@ import Testing
         #expect(arePlanned == [false, false, false, true])
     }
 
+    /// The tablet has 8 GiB. The arguments are the free GiB of one of its nodes.
+    @Test(arguments: [(100, false), (9, false), (7, true)])
+    func `by default, a tablet is split if a disk needs it`(space: Int, isSplit: Bool) throws {
+        var (controller, _) = try found(tablets: 1)
+        var report = CopyReport()
+        report.spaceBytes = space << 30
+        controller.take(report, from: NodeID(2), now: .zero)
+        controller.take(
+            SplitRequest(
+                tablet: Self.whole, generation: .first, at: "m", bytesBelow: 4 << 30,
+                bytesFrom: 4 << 30))
+        let isPlanned = !controller.sizeSplitChange(now: .zero).isEmpty
+        #expect(isPlanned == isSplit)
+    }
+
     /// A copy of the directory can lag behind, so a tablet with an unused number may be at work.
     @Test func `a tablet counts as deleted only after its number was used`() throws {
         var records = DirectoryRecords()

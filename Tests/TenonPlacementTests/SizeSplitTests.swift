@@ -9,6 +9,19 @@ import Testing
             tablet: TabletID(2), generation: .first, at: "m", bytesBelow: below, bytesFrom: from)
     }
 
+    @Test func `the bound follows the space of the nodes, within the keyspace's bounds`() {
+        func gibibytes(own: [Int], others: [Int] = [], least: UInt64 = 1) -> UInt64 {
+            SizeSplits.bound(
+                within: (least << 30)...(32 << 30), ownSpaces: own.map { $0 << 30 },
+                otherSpaces: others.map { $0 << 30 }) >> 30
+        }
+        #expect(gibibytes(own: []) == 32 && gibibytes(own: [90, 40]) == 32)
+        #expect(gibibytes(own: [90, 7]) == 7 && gibibytes(own: [0]) == 1)
+        #expect(gibibytes(own: [90], others: [3, 11]) == 10)
+        #expect(gibibytes(own: [90], others: [1]) == 32, "no split helps a full node")
+        #expect(gibibytes(own: [0], others: [3], least: 32) == 32, "an explicit size stays")
+    }
+
     @Test(
         arguments: [
             // Not above the bound, and above it.

@@ -146,9 +146,20 @@ extension DirectoryController {
     private func splittable(_ request: SplitRequest) -> TabletDescriptor? {
         guard let tablet = splittable(request.tablet, in: request.generation, at: request.at),
             let keyspace = state.directory.keyspace(tablet.keyspace),
-            SizeSplits.isWorthIt(request, above: keyspace.splitAboveBytes)
+            SizeSplits.isWorthIt(request, above: splitBound(of: tablet, in: keyspace))
         else { return nil }
         return tablet
+    }
+
+    /// Returns the size above which a tablet is split, with the present space of the nodes.
+    private func splitBound(of tablet: TabletDescriptor, in keyspace: Directory.Keyspace) -> UInt64
+    {
+        let own = Set((tablet.voters + tablet.learners).withData.map(\.node))
+        let nodes = state.directory.nodes.filter { $0.state == .serving && !$0.isWitness }.map(\.id)
+        return SizeSplits.bound(
+            within: keyspace.splitBytesMin...keyspace.splitAboveBytes,
+            ownSpaces: nodes.filter(own.contains).compactMap { measures.spaces[$0] },
+            otherSpaces: nodes.filter { !own.contains($0) }.compactMap { measures.spaces[$0] })
     }
 
     /// Returns a tablet if the directory may split it at `key` without an operator's order.

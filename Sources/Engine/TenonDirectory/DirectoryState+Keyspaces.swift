@@ -25,7 +25,7 @@ extension DirectoryState {
             id: numbers.keyspace, name: name,
             replicas: settings.replicas ?? Directory.Keyspace.replicas(for: policy.survive),
             retention: settings.retention ?? .zero, policy: policy,
-            splitAboveBytes: settings.splitAboveBytes ?? Directory.Keyspace.splitAboveDefault)
+            splitAboveBytes: settings.splitAboveBytes ?? standardSplitBound)
         keyspace.options = try options(of: keyspace, after: settings.options)
         try check(keyspace)
         let borders = policy.borders
@@ -35,6 +35,12 @@ extension DirectoryState {
         var next = numbers
         next.keyspace = numbers.keyspace.next
         try add(keyspace, next, review.firstMembers, &change)
+    }
+
+    /// Nodes of earlier releases compact and copy only small tablets well.
+    private var standardSplitBound: UInt64 {
+        directory.logic.inForce >= .safeDefaults
+            ? Directory.Keyspace.splitAboveAutomatic : Directory.Keyspace.splitAboveDefault
     }
 
     /// Adds the records of a keyspace and of its first tablets, which get the next unused numbers.

@@ -49,7 +49,9 @@ package enum InitialDirectory {
         return Directory(
             nodes: nodes.sorted { $0.id < $1.id },
             keyspaces: [
-                Directory.Keyspace(id: .default, name: "default", replicas: replicas)
+                Directory.Keyspace(
+                    id: .default, name: "default", replicas: replicas,
+                    splitAboveBytes: Directory.Keyspace.splitAboveAutomatic)
             ],
             tablets: ([directory] + tablets(count: count)).map {
                 var descriptor = $0

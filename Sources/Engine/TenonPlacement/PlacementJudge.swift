@@ -42,8 +42,8 @@ package struct PlacementJudge: Sendable {
         case dependsOnCity
     }
 
-    /// A node needs space for a copy, and as much again for the copy's first compactions.
-    private static let spaceFactor = 2
+    /// The space for a copy's first compactions, in bytes. A smaller copy needs its own size.
+    private static let compactionBytesMax = 1 << 30
 
     package let layout: VoterLayout
     /// The bytes of the copies that are on their way to each node, by index in ``layout``.
@@ -73,6 +73,12 @@ package struct PlacementJudge: Sendable {
     /// Returns the size of a copy of `tablet`, in bytes.
     func bytes(of tablet: Placement.Tablet) -> Int { tablet.bytes ?? assumedBytes }
 
+    /// Returns the size of the largest copy that fits into `space` with its compactions; negative
+    /// if the space is.
+    static func largestCopy(in space: Int) -> Int {
+        space < 0 ? space : max(space / 2, space - compactionBytesMax)
+    }
+
     /// Sets space aside for a copy that is on its way to `node`.
     package mutating func expect(bytes: Int, on node: NodeID) {
         guard let place = layout.index(of: node) else { return }
@@ -100,9 +106,9 @@ package struct PlacementJudge: Sendable {
         let node = nodes[place]
         guard !assumesHealth, let space = node.space(for: tablet) else { return nil }
         let bytes = bytes(of: tablet)
-        guard space >= 0, space / Self.spaceFactor >= bytes else { return .noSpace(node.id) }
+        guard Self.largestCopy(in: space) >= bytes else { return .noSpace(node.id) }
         let rest = space - arriving[place]
-        return rest >= 0 && rest / Self.spaceFactor >= bytes ? nil : .busy(node.id)
+        return Self.largestCopy(in: rest) >= bytes ? nil : .busy(node.id)
     }
 
     // MARK: Voters

@@ -45,6 +45,23 @@ package struct SizeSplits: Sendable {
 
     package init() {}
 
+    /// Returns the size within `bounds` above which a split buys space.
+    ///
+    /// Each node of the tablet must be able to take a snapshot beside its own copy. One other node
+    /// must be able to take a copy, unless even the smallest tablets are too large for all of them.
+    ///
+    /// - Parameters:
+    ///   - ownSpaces: the bytes that the nodes with a copy can still take.
+    ///   - otherSpaces: the same for the other nodes.
+    package static func bound(
+        within bounds: ClosedRange<UInt64>, ownSpaces: [Int], otherSpaces: [Int]
+    ) -> UInt64 {
+        var bound = UInt64(clamping: ownSpaces.min() ?? .max)
+        let copy = UInt64(clamping: PlacementJudge.largestCopy(in: otherSpaces.max() ?? 0))
+        if copy >= bounds.lowerBound { bound = min(bound, copy) }
+        return min(max(bound, bounds.lowerBound), bounds.upperBound)
+    }
+
     /// Whether a tablet is larger than `bound` bytes, and the requested split makes two parts of
     /// useful size. If `bound` is 0, tablets are never split by size.
     package static func isWorthIt(_ request: SplitRequest, above bound: UInt64) -> Bool {

@@ -116,13 +116,16 @@ extension Directory {
         package var isDropped: Bool
         package var policy: PlacementPolicy
         /// The size of a tablet above which the directory splits the tablet, in bytes. 0 disables
-        /// these splits.
+        /// these splits. See also ``splitAboveAutomatic``.
         package var splitAboveBytes: UInt64
         package var options = KeyspaceOptions()
 
-        /// The default of ``splitAboveBytes``. Nodes can copy a tablet of this size in seconds to a
-        /// minute.
+        /// The default of ``splitAboveBytes`` before ``ClusterVersion/safeDefaults``. Nodes can
+        /// copy a tablet of this size in seconds to a minute.
         package static let splitAboveDefault: UInt64 = 1 << 30
+        /// The value of ``splitAboveBytes`` for `auto`, which new keyspaces get. Smaller tablets
+        /// are then split, too, if the disks need it. No size in binary units has this value.
+        package static let splitAboveAutomatic: UInt64 = 32_000_000_000
         /// The valid range of ``splitAboveBytes``, besides 0. A tablet smaller than a table block
         /// cannot be split.
         package static let splitAboveBounds: ClosedRange<UInt64> = 1 << 14...1 << 50
@@ -144,6 +147,12 @@ extension Directory {
             self.isDropped = isDropped
             self.policy = policy
             self.splitAboveBytes = splitAboveBytes
+        }
+
+        /// The size up to which no tablet is split for its size, in bytes; 0 for never.
+        package var splitBytesMin: UInt64 {
+            let isAutomatic = splitAboveBytes == Keyspace.splitAboveAutomatic
+            return isAutomatic ? Keyspace.splitAboveDefault : splitAboveBytes
         }
 
         /// Whether `bytes` is a valid value of ``splitAboveBytes``.

@@ -45,7 +45,7 @@ extension Tablet {
         raft.mayShareLeases = settings.clusterVersion >= .safeDefaults
         // Without shared promises, a lease needs the group's own heartbeats (Rule C15).
         let usedLeases = exchange(&raft.usesLeases, with: listed?.policy.reads == .lease)
-        settings.splitAboveBytes = listed?.splitAboveBytes ?? 0
+        settings.splitAboveBytes = listed?.splitBytesMin ?? 0
         settings.splitsByLoad = listed?.allowsLoadSplits == true || isPlanted(.loadSplitsUnasked)
         settings.gate = keyspace.isSystem ? .open : KeyspaceGate(listed?.state)
         return usedLeases != raft.usesLeases

@@ -267,7 +267,7 @@ private struct KeyspaceRow: ListRow, EncodableAsFields {
             ? "the nodes' setting" : "\(keyspace.retention.wholeMilliseconds) ms"
     }
 
-    var splitAbove: String { SizeOption(bytes: keyspace.splitAboveBytes).text }
+    var splitAbove: String { SplitBound(of: keyspace).text }
 
     var cells: [String] {
         [

@@ -55,9 +55,10 @@ struct PolicyOptions: ParsableArguments {
     var localReadsWithin: TimeOption?
     @Option(
         help: .size(
-            "The size on disk at which a tablet is split: 512MiB, 1GiB, never (default: 1GiB). "
-                + "never also turns --split-by-load off."))
-    var splitAbove: SizeOption?
+            "The size on disk at which a tablet is split: 512MiB, 1GiB, auto, never (default: "
+                + "auto). auto splits at 32 GB, and from 1 GiB on if the disks need smaller "
+                + "tablets. never also turns --split-by-load off."))
+    var splitAbove: SplitBound?
     @Option(
         help: ArgumentHelp(
             "Whether load may split tablets (default: off). Outside of transactions, reads, range "
@@ -90,7 +91,7 @@ struct PolicyOptions: ParsableArguments {
             throw ValidationError("--local-reads-within: use an age from 1ms to 24h")
         }
         if let splitAbove, !Directory.Keyspace.isSplitBound(splitAbove.bytes) {
-            throw ValidationError("--split-above: use a size from 16KiB to 1PiB, or never")
+            throw ValidationError("--split-above: use a size from 16KiB to 1PiB, auto, or never")
         }
     }
 }
