@@ -17,17 +17,4 @@ struct BorderCauseTests {
             #expect(state.borderCauses[TabletID(3)] == cause)
         }
     }
-
-    @Test func `only a border of load goes although its tablet is large`() {
-        func mebibytes(above bound: UInt64, byLoad: Bool?) -> [UInt64?] {
-            var keyspace = Directory.Keyspace(id: .default, name: "a", splitAboveBytes: bound << 20)
-            keyspace.options.splitsByLoad = byLoad
-            return [BorderCause.size, .load, .unknown].map {
-                MergePlanner.sourceBytesMax(behind: $0, in: keyspace).map { $0 >> 20 }
-            }
-        }
-        #expect(mebibytes(above: 160, byLoad: true) == [10, 10, 10])
-        #expect(mebibytes(above: 160, byLoad: false) == [10, 160, 10])
-        #expect(mebibytes(above: 0, byLoad: nil) == [nil, 1_024, 64])
-    }
 }

@@ -32,7 +32,7 @@ import Testing
         .replicaRemoved(TabletID(2), ReplicaID(7)),
         .askMembership(TabletID(2), ReplicaID(7), newest: Generation(6)), .splitTablet(split),
         .locality("city=sh"),
-        .load(load),
+        .load(load), .load(loadWithCosts),
         .disk(.init(spareBytes: 1, reserveBytes: 2, largestReplicaBytes: 3, isFull: true)),
         .vacated(knowing: Timestamp(7)), .vitals(vitals), .copies(copies),
         .quotaUse(
@@ -53,6 +53,13 @@ import Testing
                 id: TabletID(2), generation: Generation(4), rate: 9,
                 cuts: [.init(key: "m", percentBelow: 50)])
         ], otherRate: 7)
+
+    private static var loadWithCosts: LoadReport {
+        var report = load
+        (report.busyPercent, report.tablets[0].cuts[0].extraPercent) = (80, 6)
+        report.tablets[0].partners = [.init(tablet: TabletID(3), percent: 12)]
+        return report
+    }
 
     private static let vitals = Vitals(
         logWait: .milliseconds(258), lostPercent: 3, lastingPercent: 4, freezes: 5)
@@ -103,6 +110,18 @@ import Testing
             var reader = ByteReader(Array(bytes.dropLast()) + [100])
             _ = try ClusterMessage(from: &reader)
         }
+    }
+
+    @Test func `only a report with a busy share has the layout with costs`() {
+        let words: [UInt8] = [7, 1, 2, 0, 4, 0, 9, 1, 1]
+        let partners: [UInt8] = [1, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0, 12]
+        let parts: [[UInt8]] = [
+            [72, 80], words.flatMap { [$0, 0, 0, 0] }, [109, 50, 6], partners,
+        ]
+        var report = ClusterMessages.loadWithCosts
+        #expect(encoded(.load(report)) == parts.flatMap { $0 })
+        report.busyPercent = nil
+        #expect(encoded(.load(report)) == encoded(.load(ClusterMessages.load)))
     }
 
     private static let split = TabletSplit(

@@ -21,7 +21,7 @@ import Testing
         #expect(cluster.form())
         cluster.run(for: .seconds(1))
         guard splitsByLoad else { return cluster }
-        let refusal = cluster.direct(.alterKeyspace(name: "default", .init(splitsByLoad: true)))
+        let refusal = cluster.direct(.alterKeyspace(name: "default", .init(loadSplits: .on)))
         #expect(refusal == nil)
         return cluster
     }
@@ -51,7 +51,7 @@ import Testing
         let clients = BusyClients(2, on: cluster, capacity: 80)
         clients.run(seconds: 10)
         #expect(clients.tablets.count == 1)
-        var allowing = KeyspaceSettings(splitsByLoad: true)
+        var allowing = KeyspaceSettings(loadSplits: .on)
         let refusal = cluster.direct(.alterKeyspace(name: "default", allowing))
         #expect(refusal?.contains("is never split") == true)
         allowing.splitAboveBytes = 1 << 30

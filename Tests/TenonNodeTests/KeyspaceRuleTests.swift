@@ -11,19 +11,28 @@ import Testing
 
 /// The scenarios for Rules D1 to D3, which also find their planted faults.
 @Suite(.needs(.optimisedEngine)) struct KeyspaceRuleTests {
-    @Test func `load splits no keyspace without its owner's consent`() throws {
+    @Test func `load splits no keyspace whose owner has turned this off`() throws {
         let stage = try MergeStage(balanceAbove: 20)
         stage.cluster.observer = nil
-        BusyClients(2, on: stage.cluster, capacity: 80).run(seconds: 10)
+        try stage.alter(KeyspaceSettings(loadSplits: .off))
+        BusyClients(2, on: stage.cluster, capacity: 40).run(seconds: 15)
         try stage.check(stage.tablets.count == 1, "the keyspace stays whole")
     }
 
-    @Test(arguments: [KeyspaceSettings(splitsByLoad: false), KeyspaceSettings(splitAboveBytes: 0)])
+    @Test func `a default keyspace spreads for gets`() throws {
+        let stage = try MergeStage(balanceAbove: 20)
+        stage.cluster.observer = nil
+        try withExtendedLifetime(BusyClients(2, on: stage.cluster, capacity: 40)) {
+            try stage.wait("load splits") { stage.tablets.count > 1 }
+        }
+    }
+
+    @Test(arguments: [KeyspaceSettings(loadSplits: .off), KeyspaceSettings(splitAboveBytes: 0)])
     func `splits by load are undone under load`(by settings: KeyspaceSettings) throws {
         let stage = try MergeStage(balanceAbove: 20)
         stage.cluster.observer = nil
         try stage.split(at: "x")
-        try stage.alter(KeyspaceSettings(splitsByLoad: true))
+        try stage.alter(KeyspaceSettings(loadSplits: .on))
         let clients = BusyClients(2, on: stage.cluster, capacity: 40)
         try stage.wait("load splits") { stage.tablets.count > 2 }
         try stage.alter(settings)
@@ -110,10 +119,10 @@ import Testing
     #if PLANTED_FAULTS
         private func findAll() {
             BrokenPromise.find(.loadSplitsUnasked, breaking: "the keyspace stays whole") {
-                try `load splits no keyspace without its owner's consent`()
+                try `load splits no keyspace whose owner has turned this off`()
             }
             BrokenPromise.find(.loadSplitsStay, breaking: "only the owner's border stays") {
-                try `splits by load are undone under load`(by: .init(splitsByLoad: false))
+                try `splits by load are undone under load`(by: .init(loadSplits: .off))
             }
             BrokenPromise.find(.closedKeyspaceServes, breaking: "clients are refused") {
                 try `a dropped keyspace serves only its backup`()

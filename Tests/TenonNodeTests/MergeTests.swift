@@ -165,7 +165,7 @@ import Testing
 
     @Test func `the tablets of a burst stay while it lasts, and merge afterwards`() throws {
         let stage = try MergeStage(balanceAbove: 20)
-        try stage.alter(KeyspaceSettings(splitsByLoad: true))
+        try stage.alter(KeyspaceSettings(loadSplits: .on))
         stage.cluster.observer = nil
         var clients = Optional(BusyClients(3, on: stage.cluster, capacity: 20))
         clients?.run(seconds: 20)

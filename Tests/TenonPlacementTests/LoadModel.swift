@@ -18,6 +18,15 @@ struct LoadModel {
     var rate = 20_000
     /// Maps evenly spread numbers to the keys of requests. The function must not fall.
     var key: (Int) -> Int = { $0 }
+    /// The requests per second that a node can lead. Clients wait for the fullest node.
+    var capacity = Int.max >> 20
+    /// The work of a follower, in percent of its leader's work.
+    var followerPercent = 0
+    /// Whether the directory allows only the splits that buy processor time.
+    var isAutomatic = false
+    /// The share of the requests that are transactions with a second key anywhere in the tablet.
+    var transferPercent: UInt64 = 0
+    var batchCount = 1
     /// A node that never takes over a leadership.
     var refusing: NodeID?
     private(set) var transfers = 0
@@ -50,12 +59,32 @@ struct LoadModel {
         placement.nodes.map { node in led(by: node.id).reduce(0) { $0 + numbers(of: $1).count } }
     }
 
+    /// The work of each node, in the unit of ``loads``.
+    private var works: [Int] {
+        let shares = ranges.indices.map { numbers(of: $0).count }
+        return placement.nodes.map { node in
+            zip(placement.tablets, shares).reduce(0) { sum, next in
+                let (tablet, share) = next
+                if tablet.leader == node.id { return sum + share }
+                let follows = tablet.voters.contains { $0.node == node.id }
+                return follows ? sum + share * followerPercent / 100 : sum
+            }
+        }
+    }
+
+    /// The requests per second that the cluster serves.
+    var served: Int { min(rate, capacity * 65_536 / max(1, works.max() ?? 0)) }
+
     mutating func run(seconds: Int) {
         for tick in 0..<seconds * 4 {
             now = now + .milliseconds(250)
             for node in placement.nodes where Int(node.id.rawValue) % 4 == tick % 4 {
-                let report = LoadReport(tablets: led(by: node.id).map { measure($0) })
+                let report = report(of: node.id)
                 history.load.take(report, from: node.id, threshold: 2_500, now: now)
+            }
+            let automatic: LoadSplitRight = ranges.count == 1 ? .first : .further
+            for place in ranges.indices {
+                placement.tablets[place].loadSplits = isAutomatic ? automatic : .unconditional
             }
             for step in placement.steps(&history, now: now) { perform(step) }
             for split in history.loadSteps.takeSplits() { perform(split) }
@@ -77,7 +106,7 @@ struct LoadModel {
         var known = placement
         for place in known.tablets.indices { known.tablets[place].leader = NodeID(0) }
         for node in placement.nodes {
-            let report = LoadReport(tablets: led(by: node.id).map { measure($0) })
+            let report = report(of: node.id)
             history.load.take(report, from: node.id, threshold: 2_500, now: now)
             for place in led(by: node.id) { known.tablets[place].leader = node.id }
             for step in known.steps(&history, now: now) { perform(step) }
@@ -102,14 +131,32 @@ struct LoadModel {
         return first(from: lower)..<first(from: upper)
     }
 
-    private mutating func measure(_ place: Int) -> LoadReport.Tablet {
+    private mutating func report(of node: NodeID) -> LoadReport {
+        let (served, work) = (served, works[Int(node.rawValue) - 1])
+        return LoadReport(
+            tablets: led(by: node).map { measure($0, of: served) },
+            busyPercent: served * work * 100 / 65_536 / capacity)
+    }
+
+    private mutating func drawSample(among numbers: Swift.Range<Int>) -> RequestSample {
+        let isTransfer = transferPercent > 0 && random.below(100) < transferPercent
+        let keys = (0..<(isTransfer ? 2 : 1)).map { _ in
+            let key = key(numbers.lowerBound + Int(random.below(UInt64(numbers.count))))
+            return Bytes([UInt8(key / 256), UInt8(key % 256)])
+        }.sorted()
+        var sample = RequestSample(keys[0]...keys[keys.count - 1])
+        sample.kind = isTransfer ? .transaction : .read
+        sample.batchCount = batchCount
+        return sample
+    }
+
+    private mutating func measure(_ place: Int, of served: Int) -> LoadReport.Tablet {
         let numbers = numbers(of: place)
-        let exact = rate * numbers.count / 65_536
+        let exact = served * numbers.count / 65_536
         if exact == 0 { ranges[place].samples = KeySamples() }
         for _ in 0..<min(exact, KeySamples.perSecond) where ranges[place].isSampling {
-            let key = key(numbers.lowerBound + Int(random.below(UInt64(numbers.count))))
-            let bytes = Bytes([UInt8(key / 256), UInt8(key % 256)])
-            ranges[place].samples.add(bytes...bytes)
+            let sample = drawSample(among: numbers)
+            ranges[place].samples.add(sample)
         }
         ranges[place].isSampling = true
         return LoadReport.Tablet(

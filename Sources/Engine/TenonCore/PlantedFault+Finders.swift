@@ -57,6 +57,7 @@
             case .frozenNodeUnawaited: true
             case .loadSplitsUnasked, .loadSplitsStay, .closedKeyspaceServes, .dropLeavesMajority:
                 true
+            case .loadSplitsWithoutGain, .loadSplitsUnbounded, .crossedBorderStays: true
             case .approvalFitsNamesake, .agentApprovedByOne: true
             case .heldHistoryEnds, .gatewayUnrecognised, .coverIgnored, .anybodyBreaksGlass: true
             case .lostRulesGuessed: true

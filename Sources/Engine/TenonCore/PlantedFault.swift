@@ -201,8 +201,14 @@ package enum PlantedFault: Sendable {
     case directoryGapIgnored
     /// The planner moves a busy tablet to any idle node, whatever the policy of its keyspace says.
     case loadIgnoresPolicy
-    /// Load splits a keyspace whose owner has not allowed this (Rule D1).
+    /// Load splits a keyspace whose owner has turned this off (Rule D1).
     case loadSplitsUnasked
+    /// Load splits a tablet although the split buys no processor time (Rule D1).
+    case loadSplitsWithoutGain
+    /// Load gives a keyspace more tablets than a transaction can span (Rule D1).
+    case loadSplitsUnbounded
+    /// A border of load stays although most transactions cross it (Rule D1).
+    case crossedBorderStays
     /// Splits by load stay after the owner has turned them off (Rule D1).
     case loadSplitsStay
     /// A dropped or half-restored keyspace serves its clients (Rule D2).

@@ -2,8 +2,12 @@
 ///
 /// The directory records the plan. Every message and every log entry of the merge repeats it.
 package struct TabletMerge: Hashable, Sendable {
-    /// The largest source, in bytes of its store, unless the merge undoes a split by load.
+    /// The largest source, in bytes of its store, unless the merge undoes a harmful or needless
+    /// split.
     package static let sourceBytesMax: UInt64 = 64 << 20
+    /// The largest source of any merge. All its bytes pass through the receiver's log, and neither
+    /// tablet can move meanwhile.
+    package static let undoBytesMax: UInt64 = 1 << 30
 
     /// The version of the directory that the plan is based on. A later plan for either tablet has
     /// a higher number.

@@ -4,6 +4,9 @@ import TenonWire
 
 /// The load of tablets: the reports of the nodes, and the splits that the planner wants.
 extension DirectoryController {
+    /// The most tablets for each node into which load divides a keyspace by default.
+    private static let loadTabletsPerNode = 2
+
     /// Takes the load of the tablets that a node leads.
     ///
     /// - Parameters:
@@ -23,22 +26,54 @@ extension DirectoryController {
     mutating func loadSplitChange(now: Instant) -> DirectoryChange {
         var change = DirectoryChange(state)
         guard var numbers = state.numbers else { return change }
-        var planned = 0
+        var planned: [KeyspaceID] = []
         for split in moves.loadSteps.takeSplits() where !change.isFull {
-            guard state.splits.count + planned < SizeSplits.underWayMax,
-                state.hasRoom(forTablets: planned + 1),
+            guard state.splits.count + planned.count < SizeSplits.underWayMax,
+                state.hasRoom(forTablets: planned.count + 1),
                 let tablet = splittable(split.tablet, in: split.generation, at: split.cut.key),
-                state.directory.keyspace(tablet.keyspace)?.allowsLoadSplits == true
-                    || isPlanted(.loadSplitsUnasked)
+                loadSplitRight(of: tablet, planned: planned.count { $0 == tablet.keyspace })
+                    != .denied
             else { continue }
             reached(.splitByLoad)
-            planned += 1
+            planned.append(tablet.keyspace)
             change.loosenBorder(of: numbers.tablet, cause: .load)
             state.planSplit(of: tablet, at: split.cut.key, newTablet: numbers.tablet, &change)
             moves.loadSteps.began(split, newTablet: numbers.tablet, now: now)
             numbers.tablet = numbers.tablet.next
         }
-        if planned > 0 { change.put(numbers) }
+        if !planned.isEmpty { change.put(numbers) }
         return change
+    }
+
+    /// Returns the splits by load that a tablet may have (Rule D1).
+    ///
+    /// - Parameter planned: the splits of its keyspace that have no record yet.
+    func loadSplitRight(of tablet: TabletDescriptor, planned: Int = 0) -> LoadSplitRight {
+        guard let keyspace = state.directory.keyspace(tablet.keyspace) else { return .denied }
+        let tablets = state.directory.tablets(of: keyspace.id)
+        let coming =
+            planned
+            + state.splits.count {
+                state.tablet($0.newTablet) == nil
+                    && state.tablet($0.tablet)?.keyspace == keyspace.id
+            }
+        let room = Limits.transactionTabletsMax - tablets.count - coming
+        let hasRoom = room > 0 || isPlanted(.loadSplitsUnbounded)
+        switch keyspace.loadSplits {
+        case .off: return isPlanted(.loadSplitsUnasked) ? .unconditional : .denied
+        // No transaction can rely on spanning a keyspace that is beyond the bound already.
+        case .on: return hasRoom || room < 0 ? .unconditional : .denied
+        case .auto:
+            // The proof of a signed write over a border shows only a vote, not the commit.
+            guard hasRoom, state.directory.logic.inForce >= .safeDefaults,
+                !state.rules.safeguards[keyspace.id].requiresSignatures,
+                !merges.borders.barsSplits(of: keyspace.id)
+            else { return .denied }
+            let made = tablets.filter { state.borderCauses[$0.id] == .load }
+            guard made.count + coming + 1 < Self.loadTabletsPerNode * state.directory.nodes.count
+            else { return .denied }
+            return made.contains { $0.id == tablet.id || $0.lower == tablet.upper }
+                ? .further : .first
+        }
     }
 }

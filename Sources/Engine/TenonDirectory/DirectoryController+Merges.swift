@@ -8,6 +8,7 @@ struct MergeNews {
     static let reasonLifetime = TimeSpan.seconds(2)
 
     var planner = MergePlanner()
+    var borders = BorderReview()
     /// The plans whose sources have thawed, or whose receivers have confirmed them.
     var ended: Set<TabletMerge> = []
     var reasons: [TabletID: (obstacle: MergeObstacle, until: Instant)] = [:]
@@ -27,7 +28,8 @@ extension DirectoryController {
     package mutating func take(cancelled plan: TabletMerge, _ reason: MergeObstacle, now: Instant) {
         guard state.merges.contains(MergeRecord(plan)) else { return }
         merges.ended.insert(plan)
-        merges.planner.noteCancelled(plan.source.tablet, now: now)
+        let isLarge = borderFacts.isLarge(plan.source.tablet)
+        merges.planner.noteCancelled(plan.source.tablet, isLarge: isLarge, now: now)
         merges.reasons = merges.reasons.filter { $1.until > now }
         merges.reasons[plan.source.tablet] = (reason, now + MergeNews.reasonLifetime)
         hasNews = true
@@ -91,7 +93,7 @@ extension DirectoryController {
     mutating func smallMergeChange(now: Instant) -> DirectoryChange {
         var planner = merges.planner
         defer { merges.planner = planner }
-        return planner.change(in: state, review) { isCalm($0, now: now) }
+        return planner.change(in: state, review) { sourceBytesMax(of: $0, now: now) }
     }
 
     /// Returns a change for a receiver that a recovery has set back before a merge (Rule M6).
@@ -138,8 +140,11 @@ extension DirectoryController {
 
     /// Returns the messages of this round.
     mutating func mergeSteps(now: Instant) -> [Step] {
+        let facts = borderFacts
+        merges.borders.look(at: facts, now: now)
         var planner = merges.planner
-        let questions = planner.questions(in: state, isCalm: { isCalm($0, now: now) }, now: now)
+        let questions = planner.questions(
+            in: state, bytesMax: { sourceBytesMax(of: $0, now: now) }, now: now)
         merges.planner = planner
         let repeated = state.merges.flatMap(steps)
         if !repeated.isEmpty { hasNews = true }
@@ -159,14 +164,16 @@ extension DirectoryController {
             .map { .removeReplica($0.member, of: $0.tablet) }
     }
 
-    private func isCalm(_ id: TabletID, now: Instant) -> Bool {
-        guard let tablet = state.tablet(id) else { return false }
-        if moves.load.isPlacedByLoad(id, now: now),
-            state.directory.keyspace(tablet.keyspace)?.forbidsLoadSplits != true
-                || isPlanted(.loadSplitsStay)
-        {
-            return false
+    private var borderFacts: BorderReview.Facts {
+        BorderReview.Facts(state: state, load: moves.load, sizes: measures.sizes)
+    }
+
+    /// All nodes of both tablets must answer, or the source could not be removed.
+    private func sourceBytesMax(of plan: TabletMerge, now: Instant) -> UInt64? {
+        for side in [plan.receiver, plan.source] {
+            guard state.tablet(side.tablet)?.everyone.allSatisfy({ isAlive($0.node) }) == true
+            else { return nil }
         }
-        return tablet.everyone.allSatisfy { isAlive($0.node) }
+        return merges.borders.sourceBytesMax(of: plan, borderFacts, now: now)
     }
 }

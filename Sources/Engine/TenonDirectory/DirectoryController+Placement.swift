@@ -124,6 +124,7 @@ extension DirectoryController {
                 // A new leader of the directory waits for the size of a copy.
                 planned.isHeld = isHeld(tablet) || planned.bytes == nil
                 planned.isPlacedByHand = manual.contains(tablet.id)
+                if moves.load.isBusy { planned.loadSplits = loadSplitRight(of: tablet) }
                 return planned
             }.sorted { $0.id < $1.id })
     }

@@ -145,12 +145,12 @@ extension DirectoryState {
         }
         if let problem = KeyspaceQuota.problem(in: changes) { throw invalid(problem) }
         var options = changes.applied(to: keyspace.options)
-        guard keyspace.splitAboveBytes == 0, options.splitsByLoad == true else { return options }
-        guard changes.splitsByLoad != true else {
+        guard keyspace.splitAboveBytes == 0, options.loadSplits == .on else { return options }
+        guard changes.loadSplits != .on else {
             throw invalid(
                 "--split-by-load on: \(keyspace.name) is never split; give --split-above a size")
         }
-        options.splitsByLoad = false
+        options.loadSplits = .off
         return options
     }
 

@@ -138,7 +138,7 @@ extension ClusterMessage {
         case .vacated(let version): encode(21, { $0.identifier(version) }, to: &writer)
         case .copies(let report): encode(22, report.encode(to:), to: &writer)
         case .vitals(let vitals): encode(23, vitals.encode(to:), to: &writer)
-        case .load(let report): encode(70, report.encode(to:), to: &writer)
+        case .load(let report): encode(report.hasCosts ? 72 : 70, report.encode(to:), to: &writer)
         case .quotaUse(let use): encode(90, use.encode(to:), to: &writer)
         case .otherAddresses(let list): encode(71, { $0.list(list) }, to: &writer)
         case .locality(let text):
@@ -221,7 +221,7 @@ extension ClusterMessage {
         case 21: self = .vacated(knowing: try reader.identifier(Timestamp.self))
         case 22: self = .copies(try CopyReport(from: &reader))
         case 23: self = .vitals(try Vitals(from: &reader))
-        case 70: self = .load(try LoadReport(from: &reader))
+        case 70, 72: self = .load(try LoadReport(from: &reader, hasCosts: kind == 72))
         case 71: self = .otherAddresses(try reader.list("list", atMost: Limits.addressesMax - 1))
         case 90: self = .quotaUse(try QuotaUse(from: &reader))
         case 12:

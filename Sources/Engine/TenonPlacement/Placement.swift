@@ -112,6 +112,7 @@ package struct Placement: Sendable {
         package var followsClusterSize = false
         /// Whether an operator has moved a replica, so that the balance leaves the tablet alone.
         package var isPlacedByHand = false
+        package var loadSplits = LoadSplitRight.denied
         /// The size of a copy; nil if unknown.
         package var bytes: Int?
         package var policy: Policy

@@ -1,28 +1,37 @@
+/// The owner's choice whether load may split the tablets of a keyspace (Rule D1).
+package enum LoadSplitMode: String, CaseIterable, Sendable {
+    /// Only splits that buy processor time, from ``ClusterVersion/safeDefaults`` on. The default.
+    case auto
+    /// All splits that even out the requests of the nodes.
+    case on
+    case off
+}
+
 extension KeyspaceOptions.Tag {
-    /// The field of ``KeyspaceOptions/splitsByLoad``: 1 for on, 2 for off.
+    /// The field of ``KeyspaceOptions/loadSplits``: 1 for on, 2 for off, and missing for auto.
     package static let splitsByLoad = Self(4)
 }
 
 extension KeyspaceOptions {
-    /// The owner's choice whether load may split tablets; nil if the owner has made none.
-    package var splitsByLoad: Bool? {
-        get { self[number: .splitsByLoad].map { $0 == 1 } }
-        set { self[number: .splitsByLoad] = newValue.map { $0 ? 1 : 2 } }
+    /// The mode of splits by load; nil if the options name none.
+    package var loadSplits: LoadSplitMode? {
+        get { self[number: .splitsByLoad].map { $0 == 0 ? .auto : $0 == 1 ? .on : .off } }
+        set { self[number: .splitsByLoad] = newValue.map { $0 == .auto ? 0 : $0 == .on ? 1 : 2 } }
     }
 }
 
 extension KeyspaceSettings {
-    /// Creates settings that only turn splits by load on or off.
-    package init(splitsByLoad: Bool) {
+    /// Creates settings that only change the mode of splits by load.
+    package init(loadSplits: LoadSplitMode) {
         self.init()
-        options.splitsByLoad = splitsByLoad
+        options.loadSplits = loadSplits
     }
 }
 
 extension Directory.Keyspace {
-    /// Whether load may split the keyspace's tablets (Rule D1).
-    package var allowsLoadSplits: Bool { options.splitsByLoad == true && splitAboveBytes > 0 }
-
-    /// Whether the owner has turned splits by load off, and has not merely kept the default.
-    package var forbidsLoadSplits: Bool { options.splitsByLoad == false || splitAboveBytes == 0 }
+    /// The mode of splits by load. It is off in a keyspace that is never split, such as the audit
+    /// log or the keyspace of a gateway.
+    package var loadSplits: LoadSplitMode {
+        splitAboveBytes > 0 ? options.loadSplits ?? .auto : .off
+    }
 }

@@ -211,7 +211,7 @@ package struct TenonServer: Sendable {
             let driver = NodeDriver(
                 node: node, in: folder,
                 logThread: LogThread(log: log), loop: loop, ioThreads: settings.threads.ioThreads,
-                clock: clock, logger: logger,
+                workers: workers, clock: clock, logger: logger,
                 inbound: InboundBounds(descriptors: descriptors, memory: settings.memory),
                 faults: machine.faults, certificates: certificates, monitoring: monitoring)
             driver.start()

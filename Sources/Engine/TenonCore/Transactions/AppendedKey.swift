@@ -57,6 +57,19 @@ package struct AppendedKey: Hashable, Sendable {
         return KeyInterval(lower: Bytes(start), upper: Bytes(start + [behind]))
     }
 
+    /// Whether a border could lie among the keys that appends get after `version`. The tablet
+    /// behind it would refuse these appends.
+    package static func hasFutureKeys(around border: Bytes, after version: Timestamp) -> Bool {
+        var writer = ByteWriter()
+        writer.uint64(version.rawValue.byteSwapped)
+        let past = Bytes(writer.take())
+        return (0..<border.count).contains { place in
+            guard border[place] == mark else { return false }
+            let rest = border[place + 1..<border.count]
+            return rest > past && rest[0] <= UInt8(versionLimit.rawValue >> 56)
+        }
+    }
+
     /// All keys that appends to the same prefix can have.
     package var sequence: KeyInterval { Self.sequence(of: prefix) }
 

@@ -39,6 +39,9 @@ extension Node {
         monitor.observe(turn: span, cpuMicroseconds: cpuMicroseconds, bytesSent: bytesSent)
     }
 
+    /// Notes the share of its processor time that the node has used in about the last second.
+    package func observe(busyPercent: Int) { requests.loads.busyPercent = busyPercent }
+
     /// Replaces the server's warnings in the status, for example about certificates.
     package func setServerWarnings(_ warnings: [NodeWarning]) {
         gate.access.serverWarnings = warnings

@@ -264,7 +264,8 @@ final class ClientRequests {
     func reportLoad(now: Instant) {
         let leader = cluster.leader
         guard cluster.hasLiveDirectory,
-            let load = loads.takeReport(for: leader, of: tablets, now: now)
+            let load = loads.takeReport(
+                for: leader, of: tablets, in: cluster.versionInForce, now: now)
         else { return }
         peers.tell(.load(load), to: leader)
     }

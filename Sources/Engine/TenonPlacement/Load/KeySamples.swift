@@ -1,6 +1,7 @@
-package import TenonCore
+import TenonCore
 
-/// The keys of some recent requests of a tablet, which show where a split would divide its load.
+/// Some recent requests of a tablet. They show where a split would divide the load, and what new
+/// and present borders cost.
 package struct KeySamples: Sendable {
     /// The number of requests that a leader samples per second.
     package static let perSecond = 128
@@ -8,28 +9,61 @@ package struct KeySamples: Sendable {
     private static let countMax = 4 * perSecond
     /// The number of samples below which no cut is reliable.
     private static let countMin = perSecond
-    /// The largest share of requests with keys on both sides of a cut, in percent. After the split,
-    /// each such transaction costs about four times as much.
+    /// The largest share of requests with keys on both sides of a cut, in percent.
     private static let crossingPercentMax = 4
 
-    /// The lowest and the highest key of each request, oldest request first.
-    private var spans: [ClosedRange<Bytes>] = []
+    /// Oldest request first.
+    private var samples: [RequestSample] = []
 
     package init() {}
 
-    /// Adds the lowest and the highest key of a request.
-    package mutating func add(_ span: ClosedRange<Bytes>) {
-        if spans.count == KeySamples.countMax { spans.removeFirst(KeySamples.perSecond) }
-        spans.append(span)
+    /// Adds the newest sample.
+    package mutating func add(_ sample: RequestSample) {
+        if samples.count == KeySamples.countMax { samples.removeFirst(KeySamples.perSecond) }
+        samples.append(sample)
     }
+
+    /// Returns the tablets that share the most work with this tablet.
+    package func partners() -> [LoadReport.Partner] {
+        guard samples.count >= KeySamples.countMin else { return [] }
+        var shared: [TabletID: Int] = [:]
+        for sample in samples {
+            if let partner = sample.partner { shared[partner, default: 0] += sample.work }
+        }
+        let whole = work
+        return shared.sorted { ($1.value, $0.key) < ($0.value, $1.key) }
+            .prefix(LoadReport.partnersMax)
+            .map { LoadReport.Partner(tablet: $0.key, percent: $0.value * 100 / whole) }
+            .filter { $0.percent > 0 }
+    }
+
+    private var work: Int { samples.reduce(0) { $0 + $1.work } }
 
     /// Returns the keys at which a split would help, in their order.
     ///
     /// There is no cut through a single hot key, between keys that transactions use together, or
     /// behind an append point that has moved on.
     ///
-    /// - Complexity: O(samples · log samples).
+    /// - Complexity: O(samples · (log samples + cuts)).
     package func cuts() -> [LoadReport.Cut] {
+        let wide = samples.filter { $0.reach.lowerBound < $0.reach.upperBound }
+        // Most batches have keys all over the tablet, so each cut divides them.
+        let dividing = samples.reduce(0) { $0 + $1.dividingWork }
+        let whole = work
+        return cleanCuts().map { clean in
+            let extra = wide.reduce(dividing) { sum, sample in
+                let reach = sample.reach
+                let isCrossed = reach.lowerBound < clean.key && clean.key <= reach.upperBound
+                return isCrossed ? sum + sample.crossingWork : sum
+            }
+            var cut = clean
+            cut.extraPercent = extra * 100 / whole
+            return cut
+        }
+    }
+
+    private func cleanCuts() -> [LoadReport.Cut] {
+        let spans = samples.map(\.span)
         let count = spans.count
         guard count >= KeySamples.countMin else { return [] }
         let order = spans.indices.sorted { spans[$0].lowerBound < spans[$1].lowerBound }
@@ -64,7 +98,7 @@ package struct KeySamples: Sendable {
     /// Whether samples with neighbouring keys also have similar ages. The load has then only passed
     /// these keys, as the append point of a journal does.
     private func isTrail(_ neighbours: ArraySlice<Int>) -> Bool {
-        ((neighbours.max() ?? 0) - (neighbours.min() ?? 0)) * 4 < spans.count
+        ((neighbours.max() ?? 0) - (neighbours.min() ?? 0)) * 4 < samples.count
     }
 
     /// A short border keeps keys with a common prefix together, and the directory small.

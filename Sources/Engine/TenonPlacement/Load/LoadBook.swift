@@ -34,6 +34,9 @@ package struct LoadBook: Sendable {
     /// The sum of each node's last report, and the part of that sum without entries.
     private var nodes: [NodeID: (rate: Int, otherRate: Int, reportedAt: Instant)] = [:]
     private var placedUntil: [TabletID: Instant] = [:]
+    /// The same for the tablets whose leaders have much work.
+    private var neededUntil: [TabletID: Instant] = [:]
+    private(set) var processors = ProcessorBook()
     /// The time by which all nodes have reported; nil before the first report.
     private var completeAt: Instant?
 
@@ -61,6 +64,9 @@ package struct LoadBook: Sendable {
             report.tablets.reduce(report.otherRate) { $0 + $1.rate }, report.otherRate, now
         )
         updateBusy(now: now)
+        processors.expire(at: LoadBook.ageMax, now: now)
+        if let percent = report.busyPercent { processors.take(percent, from: node, now: now) }
+        let isWorking = report.busyPercent ?? 100 >= LoadReport.workingPercent
         // The other rate now contains the tablets that are no longer among the busiest.
         if report.otherRate > 0 {
             let listed = Set(report.tablets.map(\.id))
@@ -79,6 +85,7 @@ package struct LoadBook: Sendable {
             // must not undo the work of its predecessor meanwhile.
             guard tablet.rate * 16 >= partRateMin, isBusy || now < completeAt else { continue }
             placedUntil[tablet.id] = isBusy ? now + LoadBook.afterglow : completeAt
+            if isWorking { neededUntil[tablet.id] = placedUntil[tablet.id] }
         }
     }
 
@@ -93,6 +100,7 @@ package struct LoadBook: Sendable {
                 latest: LoadReport.Tablet(id: id, generation: split.generation.next, rate: rate),
                 node: whole.node, reportedAt: now)
             placedUntil[id] = now + LoadBook.afterglow
+            neededUntil[id] = placedUntil[id]
         }
     }
 
@@ -100,6 +108,8 @@ package struct LoadBook: Sendable {
     mutating func expire(now: Instant) {
         entries = entries.filter { now < $0.value.reportedAt + LoadBook.ageMax }
         placedUntil = placedUntil.filter { now < $0.value }
+        neededUntil = neededUntil.filter { now < $0.value }
+        processors.expire(at: LoadBook.ageMax, now: now)
         updateBusy(now: now)
     }
 
@@ -124,5 +134,35 @@ package struct LoadBook: Sendable {
         // A new leader of the directory would wait for `LoadSteps.patience` again.
         if tablet == .directory { return isBusy }
         return placedUntil[tablet].map { now < $0 } ?? false
+    }
+
+    /// Whether the borders of a tablet buy processor time: it has load, on a node with much work.
+    package func needsBorders(_ tablet: TabletID, now: Instant) -> Bool {
+        neededUntil[tablet].map { now < $0 } ?? false
+    }
+
+    /// Whether the transactions between neighbouring tablets cost more than their leaders gain by
+    /// sharing the load.
+    package func isSlowedByBorders(_ neighbours: [TabletID]) -> Bool {
+        let members = Set(neighbours)
+        var (all, parts) = (0, 0)
+        var led: [NodeID: Int] = [:]
+        for entry in neighbours.compactMap({ entries[$0] }) {
+            let inner = entry.latest.partners.filter { members.contains($0.tablet) }
+            all += entry.rate
+            parts += entry.rate * min(100, inner.reduce(0) { $0 + $1.percent }) / 100
+            led[entry.node, default: 0] += entry.rate
+        }
+        // Tidy: a maximum has no order.
+        guard parts >= partRateMin, let busiest = led.values.max() else { return false }
+        // Without the borders, two parts would be one transaction.
+        let crossing = parts / 2
+        let local = all - parts
+        let costPercent = (local + crossing * RequestSample.crossingFactor) * 100 / (all - crossing)
+        let leadersPercent = all * 100 / busiest
+        // Three voters repeat each write, so many leaders gain only a third of their number. No
+        // gain makes up for a threefold cost, and noise must not pass for a cost.
+        let gainPercent = min(leadersPercent, max(200, leadersPercent / 3))
+        return costPercent >= min(max(125, gainPercent), 300)
     }
 }

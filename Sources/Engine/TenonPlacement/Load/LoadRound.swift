@@ -179,11 +179,15 @@ struct LoadRound {
             return false
         }
         let wanted = shares >= 2 ? rate * (shares / 2) / shares : relief.gap / 2
-        func smallerPart(_ cut: LoadReport.Cut) -> Int {
-            rate * min(cut.percentBelow, 100 - cut.percentBelow) / 100
-        }
+        func smallerPart(_ cut: LoadReport.Cut) -> Int { rate * cut.smallerPercent / 100 }
+        let whole = planner.tablets[relief.place]
+        let peers = possibleLeaders(of: whole)
+        let gain = LoadSplitGain(
+            of: whole, leader: planner.nodes[from].id, peers: peers.map { planner.nodes[$0].id },
+            history.load.processors)
         let cuts = relief.entry.latest.cuts.filter {
             smallerPart($0) >= history.load.partRateMin && relief.fits(smallerPart($0))
+                && gain.pays($0)
         }
         guard
             let cut = cuts.min(by: { abs(smallerPart($0) - wanted) < abs(smallerPart($1) - wanted) }

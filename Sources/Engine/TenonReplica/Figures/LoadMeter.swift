@@ -2,7 +2,7 @@ import TenonCore
 import TenonPlacement
 import TenonWire
 
-/// Counts the requests of a tablet's leader, and samples their keys while the tablet is busy.
+/// Counts the requests of a tablet's leader, and samples them while the tablet is busy.
 struct LoadMeter {
     /// The shortest time over which a rate is measured.
     private static let windowMin = TimeSpan.milliseconds(300)
@@ -27,22 +27,22 @@ struct LoadMeter {
         random = SeededGenerator(seed: now.nanoseconds)
     }
 
-    /// Counts a request. Returns whether the caller should pass it to ``sample(_:keyBytesMax:)``.
+    /// Counts a request. Returns whether the caller should sample it.
     mutating func count() -> Bool {
         requests += 1
         return requests >= nextSample
     }
 
-    /// Keeps the beginnings of the lowest and the highest key of a request.
-    mutating func sample(_ body: RequestBody, keyBytesMax: Int) {
+    /// Keeps a sample of a request, which has arrived in a frame of `batchCount` requests.
+    mutating func sample(
+        _ body: RequestBody, among batchCount: Int, on tablet: TabletID, keyBytesMax: Int
+    ) {
         // If the rate jumps, the stride follows within the window.
         stride = max(stride, requests / KeySamples.perSecond)
         nextSample = requests + 1 + Int(random.below(UInt64(2 * stride - 1)))
-        // A border at a template would lie among the future keys of its sequence (Rule S15).
-        let keys = LoadMeter.keys(of: body).map { AppendedKey(template: $0)?.sequence.lower ?? $0 }
-        guard let lowest = keys.min(), let highest = keys.max() else { return }
-        func beginning(_ key: Bytes) -> Bytes { key[0..<min(key.count, keyBytesMax)].compacted() }
-        samples.add(beginning(lowest)...beginning(highest))
+        var sample = RequestSample(of: body, on: tablet, keyBytesMax: keyBytesMax, number: requests)
+        sample?.batchCount = batchCount
+        if let sample { samples.add(sample) }
     }
 
     /// Returns the requests per second, and begins a new window. Returns nil if the window is too
@@ -68,27 +68,5 @@ struct LoadMeter {
         samples = KeySamples()
         stride = 0
         nextSample = .max
-    }
-
-    private static func keys(of body: RequestBody) -> [Bytes] {
-        switch body {
-        case .get(let key, _, _), .lifetime(let key, _): return [key]
-        case .getMany(let keys, _, _): return keys
-        // Most scans end at their limit, so only their start is known.
-        case .scan(let scan): return scan.isReversed ? [scan.to].compactMap { $0 } : [scan.from]
-        case .write(let command):
-            var reader = ByteReader(command)
-            // The node refuses a malformed command later.
-            guard let operation = (try? Command(from: &reader))?.operation else { return [] }
-            guard let steps = operation.steps else { return keys(of: operation) }
-            return steps.conditions.map(\.key) + steps.scanned.map(\.lower)
-                + (steps.then + steps.else).flatMap(keys)
-        default: return []
-        }
-    }
-
-    private static func keys(of operation: Operation) -> [Bytes] {
-        if case .deleteRange(let from, let to) = operation { return [from, to ?? from] }
-        return [operation.key].compactMap { $0 }
     }
 }

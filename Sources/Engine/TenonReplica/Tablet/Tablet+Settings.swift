@@ -12,8 +12,8 @@ import TenonWire
 struct TabletSettings {
     /// Bytes of data above which the leader asks for a split; 0 for never.
     var splitAboveBytes: UInt64 = 0
-    /// Whether the leader looks for keys at which a split would divide its load (Rule D1).
-    var splitsByLoad = false
+    /// Decides when the leader samples its requests (Rule D1).
+    var loadSplits = LoadSplitMode.off
     var gate = KeyspaceGate.open
     /// Whether another voter is in a more preferred city.
     var isRemote = false
@@ -46,7 +46,7 @@ extension Tablet {
         // Without shared promises, a lease needs the group's own heartbeats (Rule C15).
         let usedLeases = exchange(&raft.usesLeases, with: listed?.policy.reads == .lease)
         settings.splitAboveBytes = listed?.splitBytesMin ?? 0
-        settings.splitsByLoad = listed?.allowsLoadSplits == true || isPlanted(.loadSplitsUnasked)
+        settings.loadSplits = isPlanted(.loadSplitsUnasked) ? .on : listed?.loadSplits ?? .off
         settings.gate = keyspace.isSystem ? .open : KeyspaceGate(listed?.state)
         return usedLeases != raft.usesLeases
     }

@@ -41,6 +41,7 @@ final class NodeDriver: @unchecked Sendable {
     /// The time at which the last turn was requested.
     private var turnRequestedAt = Instant.zero
     private var meter = TurnMeter()
+    private var processor: ProcessorMeter
     private let timer: LoopTimer
     private var counterRounds = Cadence(.milliseconds(100))
     /// Less than the interval of the node's upkeep, so that no round of an idle node is skipped.
@@ -61,7 +62,7 @@ final class NodeDriver: @unchecked Sendable {
 
     init(
         node: consuming Node, in folder: DataDirectory, logThread: LogThread, loop: any EventLoop,
-        ioThreads: Int, clock: any Clock,
+        ioThreads: Int, workers: WorkerThreads?, clock: any Clock,
         logger: Logger, inbound: InboundBounds, faults: NodeFaults?,
         certificates: NodeCertificates?, monitoring: NodeMonitoring
     ) {
@@ -76,6 +77,7 @@ final class NodeDriver: @unchecked Sendable {
         self.faults = faults
         faultyNames = faults == nil ? nil : FaultyNames(dataDirectory: folder.directory)
         self.monitoring = monitoring
+        processor = ProcessorMeter(workers: workers)
         turns = TurnScheduler(on: loop)
         timer = LoopTimer(on: loop, delayMin: .milliseconds(1))
         sockets = SocketLoops(threads: ioThreads, beside: loop)
@@ -127,6 +129,7 @@ final class NodeDriver: @unchecked Sendable {
             }
         }
         if backlogRounds.beginIfDue(now: now) { reportBacklogs(now: now) }
+        if let percent = processor.measureIfDue(now: now) { node.observe(busyPercent: percent) }
         if node.wantsAnotherTurn { wantTurn() } else { setTimer(now: now) }
     }
 

@@ -7,6 +7,10 @@ internal import TenonReplica
 /// object.
 final class WorkerThreads: Workers, Sendable {
     private let threads: [NIOThreadPool]
+    private let awaitedNanoseconds = Atomic<UInt64>(0)
+
+    /// The time for which the event loop has waited for the workers so far.
+    var awaitedMicroseconds: UInt64 { awaitedNanoseconds.load(ordering: .relaxed) / 1_000 }
 
     /// Starts `count` threads; nil for a count of 0.
     init?(count: Int) {
@@ -23,7 +27,9 @@ final class WorkerThreads: Workers, Sendable {
     }
 
     func run(count: Int, _ task: @escaping @Sendable (Int) -> Void) {
+        let start = DispatchTime.now().uptimeNanoseconds
         Round(count: count, task, on: threads).run()
+        awaitedNanoseconds.add(DispatchTime.now().uptimeNanoseconds - start, ordering: .relaxed)
     }
 }
 

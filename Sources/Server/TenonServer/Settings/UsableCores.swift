@@ -7,7 +7,10 @@ struct UsableCores {
 
     /// The cores of the affinity mask, or the smallest quota of a control group if that is less. A
     /// fraction of a core does not count. At least 1.
-    var count: Int { max(1, quotas.reduce(allowed, min)) }
+    var count: Int { max(1, thousandths / 1_000) }
+
+    /// The same in thousandths of a core, with fractions. 0 if the kernel does not tell.
+    var thousandths: Int { quotas.reduce(allowed * 1_000, min) }
 
     /// The cores that are both in the affinity mask and online.
     private var allowed: Int {
@@ -30,11 +33,11 @@ struct UsableCores {
         return cores
     }
 
-    /// The quotas of the process's control groups and of all their parents, in cores.
+    /// The quotas of the process's control groups and of all their parents, in thousandths.
     private var quotas: [Int] {
         ControlGroups(textOfFile: textOfFile)
             .numbers(of: "cpu", v1: ["cpu.cfs_quota_us", "cpu.cfs_period_us"], v2: ["cpu.max"])
-            .compactMap { $0.count == 2 ? $0[0] / $0[1] : nil }
+            .compactMap { $0.count == 2 ? $0[0] * 1_000 / $0[1] : nil }
     }
 
     private func lines(of path: String) -> [Substring] {

@@ -26,7 +26,7 @@ struct HotRangeDrill: OwnLoadDrill {
     }
 
     private func run(with client: TenonClient, seconds: Int) async throws -> DrillReport {
-        try await client.direct(.alterKeyspace(name: "default", .init(splitsByLoad: true)))
+        try await client.direct(.alterKeyspace(name: "default", .init(loadSplits: .on)))
         let caller = RecordedClient(keyspace: client.keyspace("default"))
         // The first connections are not part of the longest put.
         try await caller.keyspace.put("cold", "")

@@ -165,7 +165,7 @@ final class ClusterOperator {
     func useLeases() { alter(KeyspaceSettings(reads: .lease)) { $0.policy.reads == .lease } }
 
     /// Lets load split the default keyspace (Rule D1).
-    func allowLoadSplits() { alter(KeyspaceSettings(splitsByLoad: true)) { $0.allowsLoadSplits } }
+    func allowLoadSplits() { alter(KeyspaceSettings(loadSplits: .on)) { $0.loadSplits == .on } }
 
     /// Sets the acknowledgement rule of the default keyspace (Rule C6). Nodes without a known
     /// locality cause a refusal at first.

@@ -6,6 +6,9 @@ package struct HostCapacity: Sendable {
     /// The processor time for a message of a client.
     package let requestTime: TimeSpan
     private var busyUntil = Instant.zero
+    /// The work that was queued since ``periodStart``.
+    private var work = TimeSpan.zero
+    private var periodStart = Instant.zero
 
     package init(requestsPerSecond: Int) { requestTime = .seconds(1) / requestsPerSecond }
 
@@ -13,6 +16,15 @@ package struct HostCapacity: Sendable {
     @discardableResult
     package mutating func occupy(for span: TimeSpan? = nil, from now: Instant) -> Instant {
         busyUntil = max(busyUntil, now) + (span ?? requestTime)
+        work = work + (span ?? requestTime)
         return busyUntil
+    }
+
+    /// Returns the busy share once in a second, as a server measures it, and nil in between.
+    mutating func measureIfDue(now: Instant) -> Int? {
+        let period = now.since(periodStart)
+        guard period >= .seconds(1) else { return nil }
+        periodStart = now
+        return Int(exchange(&work, with: .zero).nanoseconds * 100 / period.nanoseconds)
     }
 }

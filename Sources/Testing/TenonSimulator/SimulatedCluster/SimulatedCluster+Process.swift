@@ -79,6 +79,9 @@ extension SimulatedCluster {
     }
 
     private func turn(_ process: SimulatedProcess) {
+        if let percent = process.host.capacity?.measureIfDue(now: now) {
+            process.node.observe(busyPercent: percent)
+        }
         let effects = process.node.turn(
             now: process.host.clock.local(at: now), wallTime: wallTime(of: process.host))
         observer?.turned(process.host, effects)

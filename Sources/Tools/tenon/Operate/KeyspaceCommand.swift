@@ -82,7 +82,7 @@ extension KeyspaceCommand {
                   tenon keyspace alter accounts --survive city
                   tenon keyspace alter accounts --no-homes
                   tenon keyspace alter ledger --ack majority --force
-                  tenon keyspace alter sessions --split-by-load on
+                  tenon keyspace alter sessions --split-by-load off
                   tenon keyspace alter reports --max-rate 5000 --max-bytes 10GiB --weight 2
                 """)
 
@@ -180,7 +180,7 @@ extension KeyspaceCommand {
                 text: "\(keyspace.name): \(keyspace.replicas) replicas, retention "
                     + "\(row.retention), split above \(row.splitAbove), \(row.state)")
             output.say(keyspace.policyText)
-            output.say("split by load: \(keyspace.allowsLoadSplits ? "on" : "off")")
+            output.say("split by load: \(keyspace.loadSplits.rawValue)")
             output.say("quota: \(keyspace.quota.text)")
             output.say(directory.safeguards[keyspace.id].text)
             output.say(tablets.table.description)
@@ -280,7 +280,8 @@ private struct KeyspaceRow: ListRow, EncodableAsFields {
         keyspace.policyFields.adding([
             "id": keyspace.id.rawValue, "name": keyspace.name, "replicas": keyspace.replicas,
             "retentionMs": keyspace.retention == .zero ? nil : keyspace.retention.wholeMilliseconds,
-            "splitAboveBytes": keyspace.splitAboveBytes, "splitByLoad": keyspace.allowsLoadSplits,
+            "splitAboveBytes": keyspace.splitAboveBytes, "splitByLoad": keyspace.loadSplits == .on,
+            "splitByLoadMode": keyspace.loadSplits.rawValue,
             "quota": keyspace.quota.json, "state": state, "tablets": tablets,
         ])
     }

@@ -61,10 +61,10 @@ struct PolicyOptions: ParsableArguments {
     var splitAbove: SplitBound?
     @Option(
         help: ArgumentHelp(
-            "Whether load may split tablets (default: off). Outside of transactions, reads, range "
-                + "deletions and watches are atomic only within a tablet. off undoes such splits.",
-            valueName: "switch"))
-    var splitByLoad: SwitchOption?
+            "Whether load may split tablets (default: auto). auto splits only if that buys "
+                + "processor time, and on whenever the nodes have uneven loads. off undoes such "
+                + "splits.", valueName: "mode"))
+    var splitByLoad: LoadSplitMode?
     @OptionGroup var quota: QuotaOptions
 
     /// The settings that the command line names. All other settings are nil.
@@ -76,7 +76,7 @@ struct PolicyOptions: ParsableArguments {
             localReadsWithin: localReadsWithin?.span,
             splitAboveBytes: splitAbove?.bytes)
         settings.options = quota.changes
-        settings.options.splitsByLoad = splitByLoad.map { $0 == .on }
+        settings.options.loadSplits = splitByLoad
         settings.options.onlyIn = onlyIn?.cities
         return settings
     }
@@ -117,6 +117,8 @@ extension AcknowledgementRule: ExpressibleByArgument {
     }
     package static var allValueStrings: [String] { allCases.map(\.name) }
 }
+
+extension LoadSplitMode: ExpressibleByArgument {}
 
 /// A setting that is on or off.
 enum SwitchOption: String, CaseIterable, ExpressibleByArgument {

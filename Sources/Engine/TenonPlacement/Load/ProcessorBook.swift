@@ -1,0 +1,38 @@
+import TenonCore
+
+/// The use of the nodes' processors, from their last reports. A node without a report is idle.
+struct ProcessorBook: Sendable {
+    /// The share from which a node is full, and the share below which it is no longer full.
+    private static let fullPercent = 80
+    private static let relievedPercent = 65
+
+    private struct Use: Sendable {
+        var percent: Int
+        var reportedAt: Instant
+        var fullSince: Instant?
+    }
+
+    private var uses: [NodeID: Use] = [:]
+
+    /// Takes the ``LoadReport/busyPercent`` of a node.
+    mutating func take(_ percent: Int, from node: NodeID, now: Instant) {
+        var since = uses[node]?.fullSince
+        if percent >= ProcessorBook.fullPercent { since = since ?? now }
+        if percent < ProcessorBook.relievedPercent { since = nil }
+        uses[node] = Use(percent: percent, reportedAt: now, fullSince: since)
+    }
+
+    /// Forgets the reports that have reached this age.
+    mutating func expire(at age: TimeSpan, now: Instant) {
+        uses = uses.filter { now < $0.value.reportedAt + age }
+    }
+
+    /// Returns the share of its processor time that a node uses.
+    func busyPercent(of node: NodeID) -> Int { uses[node]?.percent ?? 0 }
+
+    /// Whether all reports of a node have been full for `span`, up to its last report.
+    func isFull(_ node: NodeID, for span: TimeSpan) -> Bool {
+        guard let use = uses[node], let since = use.fullSince else { return false }
+        return use.reportedAt >= since + span
+    }
+}

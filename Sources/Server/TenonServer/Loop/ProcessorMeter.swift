@@ -1,0 +1,54 @@
+import TenonCore
+
+/// Measures how near a node is to the end of its processor time (Rule D1).
+///
+/// Two things can bound a node: its single event loop, and the cores or the quota of its process.
+/// The time in which other processes have the cores does not count, because further tablets on the
+/// same machine would not win it back.
+struct ProcessorMeter {
+    /// The used time so far, in microseconds.
+    struct Reading {
+        /// The processor time of the event loop, and its waits for the workers.
+        var loop: UInt64
+        var process: UInt64
+        var at: Instant
+
+        /// Returns the larger of both shares since an earlier reading, in percent.
+        ///
+        /// - Parameter milliCores: the thousandths of cores that the process may use; 0 if unknown.
+        func busyPercent(since earlier: Reading, milliCores: Int) -> Int {
+            let span = max(1, at.since(earlier.at).nanoseconds / 1_000)
+            let ofLoop = (loop - min(loop, earlier.loop)) * 100 / span
+            let used = (process - min(process, earlier.process)) * 100_000 / span
+            let ofProcess = milliCores > 0 ? used / UInt64(milliCores) : 0
+            return Int(min(100, max(ofLoop, ofProcess)))
+        }
+    }
+
+    private let workers: WorkerThreads?
+    private let milliCores = Locked(UsableCores().thousandths)
+    private var readings = Cadence(.seconds(1))
+    /// The quota of a container can change while it runs.
+    private var quotaRounds = Cadence(.seconds(10))
+    private var last: Reading?
+
+    init(workers: WorkerThreads?) { self.workers = workers }
+
+    /// Returns the busy share once in a second, and nil in between. Only the loop may call this.
+    mutating func measureIfDue(now: Instant) -> Int? {
+        guard readings.beginIfDue(now: now) else { return nil }
+        let reading = Reading(
+            loop: ProcessResources.threadCPUMicroseconds + (workers?.awaitedMicroseconds ?? 0),
+            process: ProcessResources.cpuMicroseconds(), at: now)
+        defer { last = reading }
+        guard let last else { return nil }
+        if quotaRounds.beginIfDue(now: now) {
+            // The files of control groups can block, so the loop does not read them.
+            Task.detached { [milliCores] in
+                let usable = UsableCores().thousandths
+                milliCores.withLock { $0 = usable }
+            }
+        }
+        return reading.busyPercent(since: last, milliCores: milliCores.withLock { $0 })
+    }
+}

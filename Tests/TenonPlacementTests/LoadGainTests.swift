@@ -1,0 +1,100 @@
+import TenonCore
+import TenonTestTraits
+import Testing
+
+@testable import TenonPlacement
+
+/// By default, load splits a tablet only if that buys processor time (Rule D1).
+struct LoadGainTests {
+    /// Returns a cluster whose clients send more than any number of its nodes can serve.
+    private func flooded(nodes: UInt32, followerPercent: Int) -> LoadModel {
+        var model = LoadModel(nodeCount: nodes)
+        (model.isAutomatic, model.followerPercent) = (true, followerPercent)
+        (model.rate, model.capacity) = (1_000_000, 20_000)
+        return model
+    }
+
+    private func splits(_ start: LoadModel, within seconds: Int = 15) -> Bool {
+        var model = start
+        model.run(seconds: seconds)
+        return model.placement.tablets.count > 1
+    }
+
+    @Test(.needs(.optimisedEngine))
+    func `nine nodes come to serve twice the puts of three, and then stay`() {
+        var model = flooded(nodes: 9, followerPercent: 70)
+        model.batchCount = 16
+        model.run(seconds: 45)
+        let (served, steps, tablets) = (model.served, model.steps, model.placement.tablets.count)
+        #expect(served >= 5 * model.capacity / 2 && tablets <= 18)
+        model.run(seconds: 10)
+        #expect(model.steps == steps)
+    }
+
+    @Test func `three nodes split for gets, but not for puts`() {
+        #expect(splits(flooded(nodes: 3, followerPercent: 0)))
+        #expect(!splits(flooded(nodes: 3, followerPercent: 70)))
+    }
+
+    @Test func `a leader with time to spare keeps its tablet, and so does one in a burst`() {
+        var model = flooded(nodes: 9, followerPercent: 0)
+        #expect(!splits(model, within: 10))
+        model.rate = model.capacity * 7 / 10
+        #expect(!splits(model))
+    }
+
+    @Test func `transfers among random accounts stay in one tablet`() {
+        var model = flooded(nodes: 9, followerPercent: 0)
+        model.transferPercent = 100
+        #expect(!splits(model))
+    }
+
+    @Test func `a few transfers or small batches outweigh a small gain`() {
+        let plain = flooded(nodes: 4, followerPercent: 70)
+        var (crossing, batched) = (plain, plain)
+        (crossing.transferPercent, batched.batchCount) = (10, 2)
+        #expect([plain, crossing, batched].map { splits($0) } == [true, false, false])
+    }
+
+    /// Whether a split pays after node 2, a follower, and the leader have had these shares.
+    private func pays(
+        _ right: LoadSplitRight, mebibytes: Int = 1, leader: Int, follower: Int = 0, seconds: Int
+    ) -> Bool {
+        let placement = LoadModel(nodeCount: 9).placement
+        var tablet = placement.tablets[0]
+        (tablet.loadSplits, tablet.bytes) = (right, mebibytes << 20)
+        var book = ProcessorBook()
+        for now in [Instant.zero, .zero + .seconds(seconds)] {
+            book.take(leader, from: tablet.leader, now: now)
+            book.take(follower, from: NodeID(2), now: now)
+        }
+        return LoadSplitGain(
+            of: tablet, leader: tablet.leader, peers: placement.nodes.map(\.id), book
+        )
+        .pays(LoadReport.Cut(key: "m", percentBelow: 50))
+    }
+
+    @Test(arguments: [LoadSplitRight.first, .further])
+    func `a split that no merge can undo waits for ten minutes`(right: LoadSplitRight) {
+        #expect(pays(right, mebibytes: 1_000, leader: 90, seconds: 10))
+        #expect(!pays(right, mebibytes: 2_000, leader: 90, seconds: 599))
+        #expect(pays(right, mebibytes: 2_000, leader: 90, seconds: 600))
+    }
+
+    @Test func `further splits end when no voter is full`() {
+        #expect(pays(.further, leader: 60, follower: 90, seconds: 0))
+        #expect(!pays(.further, leader: 75, follower: 75, seconds: 60))
+        #expect(!pays(.denied, leader: 100, seconds: 60))
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `a split without a gain is found`() async {
+            await #expect(processExitsWith: .success) {
+                unsafe plantedFault = .loadSplitsWithoutGain
+                let tests = LoadGainTests()
+                let isSplit = tests.splits(tests.flooded(nodes: 3, followerPercent: 70))
+                precondition(isSplit, "the planted fault is not found")
+            }
+        }
+    #endif
+}
