@@ -13,6 +13,7 @@ import directory
 import parts
 import plot
 import quota
+import spread
 from commands import Failure
 from report import Report
 from subject import Options, progress
@@ -31,6 +32,7 @@ PARTS = {
     "transfers": Part(parts.transfers, [1, 16], range(1, 8_001)),
     "transactions": Part(parts.transactions, [1, 2, 4, 8, 16, 32], range(1, 33)),
     "nodes": Part(parts.nodes, [3, 6, 9, 12], range(3, 13)),
+    "spread": Part(spread.spread, [3, 9], range(3, 13)),
     "starved": Part(parts.starved, [2_000], range(1, 8_001)),
     "keyspaces": Part(directory.keyspaces, [1_000], range(1, 9_001)),
     "changes": Part(directory.changes, [10, 2_000], range(1, 8_001)),
@@ -54,7 +56,7 @@ def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="Benchmarks/growth")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=1)
-    parser.add_argument("--quota", type=float, default=0.07)
+    parser.add_argument("--quota", type=float)
     parser.add_argument("--setting", action="append", default=[])
     parser.add_argument("--dir", default=".")
     parser.add_argument("--plot", type=Path)
@@ -64,7 +66,7 @@ def parse() -> argparse.Namespace:
     given.parts = dict(given.parts or map(choice, PARTS))
     if given.rounds < 1 or not 0 < given.seconds <= 600:
         parser.error("give at least one round, and --seconds above 0 and at most 600")
-    if not quota.CORES_MIN <= given.quota <= 64:
+    if given.quota is not None and not quota.CORES_MIN <= given.quota <= 64:
         parser.error(f"give a --quota from {quota.CORES_MIN} to 64 cores")
     if given.plot and not {"tablets", "transactions", "nodes"} & set(given.parts):
         parser.error("--plot needs one of the parts tablets, transactions and nodes")

@@ -14,6 +14,7 @@ from workloads import Keys, Request
 IN_FLIGHT = 256
 # A cluster with more nodes gets more tablets and more calls, as a larger deployment would.
 TABLETS_PER_NODE, IN_FLIGHT_PER_NODE = 4, 128
+NODE_CORES = 0.07
 STARVED_CORES, STARVED_IN_FLIGHT, STARVED_INTERVALS = 0.2, 4_096, 6
 
 
@@ -101,7 +102,16 @@ def spread_keyspaces(subject: Subject, count: int) -> list[Request]:
     return random.sample(requests, len(requests))
 
 
+def check_quotas(report: Report, cores: float, *, used_min: float) -> None:
+    """Checks that its quota bounds the smallest cluster, which would otherwise flatter the rest."""
+    for row in report.rows:
+        row["quotaUsed"] = round(row["nodeCores"] / (row["size"] * cores), 2)
+    name = f"the share of their quota that {report.rows[0]['size']} nodes use"
+    report.check(name, report.rows[0]["quotaUsed"], "at least", bound=used_min)
+
+
 def nodes(sizes: list[int], options: Options) -> Report:
+    cores = options.quota or NODE_CORES
     with Comparison(options) as comparison:
         for size in sizes:
             subject = comparison.start(nodes=size)
@@ -109,13 +119,9 @@ def nodes(sizes: list[int], options: Options) -> Report:
             comparison.add("put", size, subject, requests, IN_FLIGHT_PER_NODE * size)
         comparison.settle()
         for series in comparison.series:
-            comparison.enter_context(quota.limited(series.subject.process_ids(), options.quota))
+            comparison.enter_context(quota.limited(series.subject.process_ids(), cores))
         report = comparison.measure("nodes", stretch=3)
-    for row in report.rows:
-        row["quotaUsed"] = round(row["nodeCores"] / (row["size"] * options.quota), 2)
-    # Otherwise, the client or the machine bounds the smallest cluster, and flatters the others.
-    name = f"the share of their quota that {sizes[0]} nodes use"
-    report.check(name, report.rows[0]["quotaUsed"], "at least", bound=0.8)
+    check_quotas(report, cores, used_min=0.8)
     ratio = report.ratio("put", "perSecond", 9, 3)
     report.check("the puts of nine nodes, relative to three", ratio, "at least", bound=2, aim=2.7)
     return report

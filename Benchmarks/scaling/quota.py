@@ -23,7 +23,7 @@ def own_group() -> Path:
         for mount in mounts:
             if paths and mount[-3] == kind and controller in ["", *mount[-1].split(",")]:
                 return Path(mount[4], os.path.relpath(paths[0], mount[3]))
-    raise Failure("this machine has no control groups: omit the parts nodes and starved")
+    raise Failure("this machine has no control groups: omit the parts with a quota")
 
 
 def parent_group(own: Path) -> Path:
@@ -34,7 +34,7 @@ def parent_group(own: Path) -> Path:
         controllers = group / "cgroup.subtree_control"
         if controllers.exists() and "cpu" in controllers.read_text().split():
             return group
-    raise Failure(f"{own} lacks the controller cpu: omit the parts nodes and starved")
+    raise Failure(f"{own} lacks the controller cpu: omit the parts with a quota")
 
 
 def set_quota(group: Path, cores: float) -> None:
@@ -67,6 +67,6 @@ def limited(processes: Iterable[int], cores: float) -> Iterator[None]:
                 set_quota(group, cores)
                 (group / "cgroup.procs").write_text(str(process))
             except OSError as error:
-                advice = "run as root, or omit the parts nodes and starved"
+                advice = "run as root, or omit the parts with a quota"
                 raise Failure(f"cannot set up {group}: {error.strerror}: {advice}") from error
         yield

@@ -12,6 +12,7 @@ HEADINGS = {
     "clientMicros": "client us/op",
     "nodeCores": "node cores",
     "quotaUsed": "quota used",
+    "steadyAfter": "steady after s",
     "putP50Millis": "put p50 ms",
     "putP99Millis": "put p99 ms",
     "putsFailed": "puts failed",

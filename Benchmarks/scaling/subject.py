@@ -13,8 +13,8 @@ from pathlib import Path
 from cluster import HTTPCluster
 from commands import Failure, eventually
 
-# Load must neither split nor move tablets, and a new log is soon filled with zeros.
-SETTINGS = ["balance-above=0", "segment-bytes=16MiB"]
+# A new log of this size is soon filled with zeros.
+SETTINGS = ["segment-bytes=16MiB"]
 # A node counts as idle below this share of a core.
 IDLE_CORES = 0.04
 WON = re.compile(rb"tablet (\d+): this node is the leader in term")
@@ -26,7 +26,7 @@ class Options:
 
     rounds: int
     seconds: float
-    quota: float
+    quota: float | None
     settings: list[str]
     folder: str
 
@@ -80,11 +80,15 @@ class Subject(HTTPCluster):
 
 
 @contextlib.contextmanager
-def started(options: Options, *, nodes: int = 3, tablets: int = 1) -> Iterator[Subject]:
+def started(
+    options: Options, *, nodes: int = 3, tablets: int = 1, follows_load: bool = False
+) -> Iterator[Subject]:
+    """Starts a cluster. Load splits and moves its tablets only with `follows_load`."""
+    settings = SETTINGS + ([] if follows_load else ["balance-above=0"]) + options.settings
     progress(f"starting {nodes} nodes with {tablets} tablets")
     layout = "--nodes", nodes, "--tablets", tablets
     with (
         tempfile.TemporaryDirectory(prefix=".tenon-growth-", dir=options.folder) as folder,
-        Subject(*layout, settings=SETTINGS + options.settings, folder=Path(folder, "c")) as subject,
+        Subject(*layout, settings=settings, folder=Path(folder, "c")) as subject,
     ):
         yield subject
