@@ -73,7 +73,7 @@ import Testing
             var directory = node.cluster.directory
             directory.version = directory.version.next
             directory.tablets[directory.tablets.count - 1].voters = voters
-            _ = node.cluster.update(directory)
+            _ = node.cluster.update(IndexedDirectory(directory))
             node.gate.access.continueAudit(now: cluster.now + .seconds(10))
             return node.loop.effects.auditEvents?.map(\.verb)
         }

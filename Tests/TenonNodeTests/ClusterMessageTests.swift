@@ -34,7 +34,7 @@ import Testing
         .locality("city=sh"),
         .load(load), .load(loadWithCosts),
         .disk(.init(spareBytes: 1, reserveBytes: 2, largestReplicaBytes: 3, isFull: true)),
-        .vacated(knowing: Timestamp(7)), .vitals(vitals), .copies(copies),
+        .vacated(knowing: Timestamp(7)), .vitals(vitals), .copies(copies), .catchingUp,
         .quotaUse(
             QuotaUse(
                 demands: [.init(keyspace: KeyspaceID(3), rate: 4)],
@@ -95,6 +95,10 @@ import Testing
         #expect(encoded(.directoryDelta(ClusterMessages.delta)) == [15] + changed + tail)
         #expect(
             encoded(.wantDirectoryChanges(after: Timestamp(5))) == [14, 5, 0, 0, 0, 0, 0, 0, 0])
+    }
+
+    @Test func `the report of a backlog has a fixed layout`() {
+        #expect(encoded(.catchingUp) == [24])
     }
 
     @Test func `the vitals of a node have a fixed layout`() {

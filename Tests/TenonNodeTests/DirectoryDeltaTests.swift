@@ -84,7 +84,7 @@ import Testing
         var forged = try view(cluster, other).directory
         forged.tablets.removeLast()
         forged.version = forged.version.next
-        cluster.host(other).node?.control.directory.adopt(forged)
+        cluster.host(other).node?.control.directory.adopt(IndexedDirectory(forged))
         #expect(try view(cluster, other).directory.tablets.count == 4)
         cluster.run(for: .milliseconds(50))
         #expect(cluster.direct(retain(hours: 1)) == nil)
@@ -153,7 +153,7 @@ import Testing
         }
         #expect([0, 499, 500, 501].map(isDue) == [true, false, true, false])
         directory.version = Timestamp(1)
-        let isNewer = view.update(directory)
+        let isNewer = view.update(IndexedDirectory(directory)) != nil
         #expect(isNewer && [502, 503].map(isDue) == [true, false])
     }
 

@@ -1,14 +1,15 @@
 import TenonCore
+import TenonDirectory
 import TenonLog
 import TenonNodeLoop
 import TenonPeers
-import TenonSimulator
 import TenonWire
 import Testing
 
 @testable import TenonControl
 @testable import TenonPeerWire
 @testable import TenonNode
+@testable import TenonSimulator
 
 /// Copies of the directory that are longer than one piece.
 @Suite struct `Pieces of the directory` {
@@ -29,7 +30,7 @@ import Testing
         return copy
     }
 
-    @Test func `a long directory reaches the other nodes piece by piece`() throws {
+    @Test func `a long directory reaches another node in pieces, and a job decodes it`() throws {
         var options = ClusterOptions(seed: 1)
         options.log = LogConfiguration()
         let cluster = SimulatedCluster(options)
@@ -39,10 +40,13 @@ import Testing
                 cluster.directory?.version ?? .zero > .zero
             })
         let copy = try longCopy(cluster, tablets: 600)
-        cluster.host(1).node?.control.directory.adopt(copy)
+        cluster.host(1).node?.control.directory.adopt(IndexedDirectory(copy))
         cluster.host(1).node?.peers.tell(.haveDirectory(copy.version), to: NodeID(2))
-        cluster.run(for: .seconds(2))
+        cluster.host(2).process?.laneFree[.read] = cluster.now + .seconds(1)
+        cluster.run(for: .milliseconds(900))
         let other = try #require(cluster.host(2).node, "\(cluster.host(2).endReason ?? "")")
+        #expect(other.cluster.directory.version < copy.version)
+        cluster.run(for: .milliseconds(200))
         #expect(other.cluster.directory.tablets.count == copy.tablets.count)
     }
 
@@ -57,15 +61,16 @@ import Testing
         for number in 1...20 {
             let now = Instant(nanoseconds: UInt64(number) * 50_000_000)
             copy.version = copy.version.next
-            let isNewer = view.update(copy)
+            let isNewer = view.update(IndexedDirectory(copy)) != nil
             #expect(isNewer)
             let isWanted = assembly.isWanted(copy.version, from: sender, now: now)
             #expect(isWanted == (number == 1))
             let piece = view.piece(of: wanted.version, from: wanted.offset, now: now)
-            switch try assembly.take(piece, from: sender, now: now) {
+            switch assembly.take(piece, from: sender, now: now) {
             case .more(let version, let offset): wanted = (version, offset)
             case .ignored: Issue.record("piece \(number) is ignored")
-            case .whole(let found):
+            case .whole(let bytes):
+                let found = try IndexedDirectory.decoding(bytes).get().directory
                 #expect(found.tablets.count == copy.tablets.count && number > 2)
                 return
             }
@@ -96,14 +101,14 @@ import Testing
         var offset = 0
         var found: Directory?
         while found == nil {
-            switch try assembly.take(piece(offset), from: sender, now: now) {
+            switch assembly.take(piece(offset), from: sender, now: now) {
             case .more(_, let next):
-                if case .ignored = try assembly.take(piece(next), from: NodeID(2), now: now) {
+                if case .ignored = assembly.take(piece(next), from: NodeID(2), now: now) {
                 } else {
                     Issue.record("a piece of another node was taken")
                 }
                 offset = next
-            case .whole(let whole): found = whole
+            case .whole(let whole): found = try IndexedDirectory.decoding(whole).get().directory
             case .ignored:
                 Issue.record("the piece at \(offset) is ignored")
                 return

@@ -282,6 +282,16 @@ private func tablet(
         #expect(firstStep == 13)
     }
 
+    @Test func `a node that catches up takes over from a drained node only if no other can`() {
+        var history = MoveHistory()
+        history.note(catchingUp: NodeID(2), now: .zero)
+        let all = nodes(1...3) { $0.mayLead = $0.id != NodeID(1) }
+        let tablets = [tablet(2, on: [1, 2, 3], leader: 1), tablet(3, on: [1, 2], leader: 1)]
+        let steps = Placement(nodes: all, tablets: tablets).steps(&history, now: .zero)
+        #expect(steps.contains(.transfer(TabletID(2), to: NodeID(3))))
+        #expect(steps.contains(.transfer(TabletID(3), to: NodeID(2))))
+    }
+
     @Test func `a new node takes over at once from a node that may not lead`() {
         var history = MoveHistory()
         _ = Placement(nodes: nodes(1...2), tablets: []).steps(&history, now: .zero)

@@ -34,6 +34,7 @@
             case .batchSkipsRules, .batchSharesOutcome, .batchHidesRangeDeletion: true
             case .sharedRoundIgnoresTerm, .formerLeaderStaysShared, .absentFollowerStaysShared: true
             case .timersIgnoreLoad, .sharedPromiseBackdated: true
+            case .renewalAwaited, .spoolSkipsChunk, .returningNodeLeads: true
             case .readSplitsRealTime: true
             case .missingFilterDenies, .pagesBeforeUpgrade, .deadSpanHidesWrite: true
             case .archiveUnchecked, .archiveOutlivesKey, .slowLineEndsSnapshots: true

@@ -199,6 +199,12 @@ package enum PlantedFault: Sendable {
     case directoryUnpaged
     /// A node sends only its last change of the directory, and checks no digest (Rule D4).
     case directoryGapIgnored
+    /// A replica serves by its old settings until a change of the directory reaches it (Rule D2).
+    case renewalAwaited
+    /// A batch lacks the chunks of a spool that reach beyond its last version (Rule S11).
+    case spoolSkipsChunk
+    /// A returning node gets leaderships although it reports a backlog (Rule R9).
+    case returningNodeLeads
     /// The planner moves a busy tablet to any idle node, whatever the policy of its keyspace says.
     case loadIgnoresPolicy
     /// Load splits a keyspace whose owner has turned this off (Rule D1).

@@ -210,6 +210,11 @@ package struct DirectoryController {
         if vacated.updateValue(version, forKey: node) != version { hasNews = true }
     }
 
+    /// Notes that a node has returned, but is still behind. It gets no leaderships for a while.
+    package mutating func note(catchingUp node: NodeID, now: Instant) {
+        moves.note(catchingUp: node, now: now)
+    }
+
     /// Takes the locality that a node was started with.
     package mutating func take(locality: String, of node: NodeID) {
         guard localities[node] != locality else { return }
@@ -290,6 +295,10 @@ package struct DirectoryController {
     /// Starts a round and returns true. Returns false if nothing has changed since a recent round.
     mutating func beginRound(isAlive: (NodeID) -> Bool, now: Instant) -> Bool {
         nextRound = now + max(Self.interval, Self.intervalPerTablet * state.directory.tablets.count)
+        // The links to a paused or cut node stay open, so the planner does not miss it.
+        for node in state.directory.nodes where findings[node.id]?.isFallingBehind == true {
+            moves.note(catchingUp: node.id, now: now)
+        }
         let alive = state.directory.nodes.map(\.id).filter(isAlive)
         if hasNews || alive != self.alive {
             lastChange = now

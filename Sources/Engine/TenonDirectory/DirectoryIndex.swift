@@ -140,6 +140,33 @@ package struct DirectoryIndex: Sendable {
     }
 }
 
+/// A whole copy of the directory with its index, which any thread can make.
+package struct IndexedDirectory: Sendable {
+    package let directory: Directory
+    package let index: DirectoryIndex
+
+    /// - Complexity: O(keyspaces + tablets).
+    package init(_ directory: Directory) {
+        self.directory = directory
+        index = DirectoryIndex(directory)
+    }
+
+    init(_ directory: Directory, _ index: DirectoryIndex) {
+        self.directory = directory
+        self.index = index
+    }
+
+    /// Decodes a copy from another node. - Complexity: O(keyspaces + tablets).
+    package static func decoding(_ bytes: [UInt8]) -> Result<IndexedDirectory, DecodingError> {
+        Result { () throws(DecodingError) in
+            var reader = ByteReader(bytes)
+            let directory = try Directory(from: &reader)
+            try reader.finish()
+            return IndexedDirectory(directory)
+        }
+    }
+}
+
 /// The position of a tablet in ``Directory/tablets``.
 struct TabletPlace: Comparable {
     private let keyspace: KeyspaceID

@@ -3,7 +3,7 @@ package import TenonWire
 
 /// The content of tablet 1: the directory, and the version of each record. A change of a record
 /// applies only if the record still has this version.
-package struct DirectoryState {
+package struct DirectoryState: Sendable {
     package private(set) var directory = Directory(nodes: [], keyspaces: [], tablets: [])
     /// The next free numbers; nil until the first leader has written the initial records.
     package private(set) var numbers: DirectoryNumbers?
@@ -165,6 +165,9 @@ package struct DirectoryState {
         return directory.tablets.count + planned + count <= Directory.tabletsMax
             && bytes < Directory.bytesMax
     }
+
+    /// ``directory`` with its index. - Complexity: O(1).
+    package var indexedDirectory: IndexedDirectory { IndexedDirectory(directory, index) }
 
     /// Returns the record of a tablet.
     ///

@@ -17,6 +17,8 @@ package struct FailureDetector: Sendable {
         /// Whether the node's log has been stalled for the delay of a repair.
         package var isStalledTooLong = false
         package var disk: DiskReport?
+        /// Whether the node has been silent for so long that it will have to catch up (Rule R9).
+        package var isFallingBehind = false
     }
 
     private struct Track: Sendable {
@@ -167,7 +169,8 @@ package struct FailureDetector: Sendable {
                 && track.excusedAt.map { now >= $0 + record.delay } ?? true
             findings[node.id] = Finding(
                 troubles: troubles, isHeard: track.isHeard, isStalledTooLong: isStalledTooLong,
-                disk: track.disk)
+                disk: track.disk,
+                isFallingBehind: !track.isHeard && track.silence >= MoveHistory.backlogAbsenceMin)
         }
         return findings
     }

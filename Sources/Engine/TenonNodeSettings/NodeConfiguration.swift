@@ -99,6 +99,8 @@ package struct NodeConfiguration: Sendable {
     /// The number of compactions at a time, unless their lane is wider. Tablets with a deep level 0
     /// get as many again.
     package var compactionTurns = 16
+    /// The slices into which the node divides long work.
+    package var turnBounds = TurnBounds()
     /// The standard ``workerThreshold``: work of about the time that sleeping threads need to wake.
     package static let standardWorkerThreshold = 32
     /// The commands and look-ups from which a turn uses ``Workers``, not counting those of its

@@ -70,6 +70,9 @@ package enum ClusterMessage: Sendable {
     /// To the directory's leader: the sender leaves by this version of the directory, and has no
     /// working replica.
     case vacated(knowing: Timestamp)
+    /// To the directory's leader, from cluster version 7 on: the sender has returned, and its
+    /// replicas still catch up.
+    case catchingUp
 
     /// From the directory's leader to the nodes of a tablet's replicas: split the tablet.
     case splitTablet(TabletSplit)
@@ -138,6 +141,7 @@ extension ClusterMessage {
         case .vacated(let version): encode(21, { $0.identifier(version) }, to: &writer)
         case .copies(let report): encode(22, report.encode(to:), to: &writer)
         case .vitals(let vitals): encode(23, vitals.encode(to:), to: &writer)
+        case .catchingUp: writer.uint8(24)
         case .load(let report): encode(report.hasCosts ? 72 : 70, report.encode(to:), to: &writer)
         case .quotaUse(let use): encode(90, use.encode(to:), to: &writer)
         case .otherAddresses(let list): encode(71, { $0.list(list) }, to: &writer)
@@ -221,6 +225,7 @@ extension ClusterMessage {
         case 21: self = .vacated(knowing: try reader.identifier(Timestamp.self))
         case 22: self = .copies(try CopyReport(from: &reader))
         case 23: self = .vitals(try Vitals(from: &reader))
+        case 24: self = .catchingUp
         case 70, 72: self = .load(try LoadReport(from: &reader, hasCosts: kind == 72))
         case 71: self = .otherAddresses(try reader.list("list", atMost: Limits.addressesMax - 1))
         case 90: self = .quotaUse(try QuotaUse(from: &reader))

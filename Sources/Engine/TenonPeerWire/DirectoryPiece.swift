@@ -1,5 +1,4 @@
 package import TenonCore
-package import TenonWire
 
 /// A piece of an encoded copy of the directory.
 ///
@@ -92,33 +91,27 @@ package struct DirectoryAssembly {
         case ignored
         /// The node should ask the sender for the piece of this copy at this offset.
         case more(of: Timestamp, from: Int)
-        case whole(Directory)
+        /// The encoded copy is complete.
+        case whole([UInt8])
     }
 
     /// Adds a piece to the copy.
-    ///
-    /// - Throws: `DecodingError` if the whole copy is unreadable. The copy is then forgotten.
-    package mutating func take(
-        _ piece: DirectoryPiece, from node: NodeID, now: Instant
-    ) throws(DecodingError) -> Progress {
-        guard var copy, copy.sender == node else { return .ignored }
+    package mutating func take(_ piece: DirectoryPiece, from node: NodeID, now: Instant) -> Progress
+    {
+        guard copy?.sender == node else { return .ignored }
         // If the sender no longer has the requested copy, it sends the first piece of a newer copy.
         if piece.offset == 0 {
             copy = Copy(sender: node, version: piece.version, lastProgress: now)
         }
-        guard piece.version == copy.version, piece.offset == copy.bytes.count else {
+        guard piece.version == copy?.version, piece.offset == copy?.bytes.count else {
             return .ignored
         }
-        copy.bytes += piece.bytes.array
-        copy.lastProgress = now
-        guard copy.bytes.count == piece.total else {
-            self.copy = copy
-            return .more(of: copy.version, from: copy.bytes.count)
+        copy?.bytes += piece.bytes.array
+        copy?.lastProgress = now
+        let count = piece.offset + piece.bytes.count
+        guard count == piece.total, let whole = copy.take() else {
+            return .more(of: piece.version, from: count)
         }
-        self.copy = nil
-        var reader = ByteReader(copy.bytes)
-        let directory = try Directory(from: &reader)
-        try reader.finish()
-        return .whole(directory)
+        return .whole(whole.bytes)
     }
 }

@@ -49,6 +49,8 @@ package struct MoveHistory: Sendable {
     /// The shortest absence of a node after which its learners are replaced. After a shorter
     /// absence, the node probably returns, and a new copy would be wasted.
     package static let absenceMin = TimeSpan.seconds(60)
+    /// The shortest absence after which a node must catch up. A shorter absence leaves little work.
+    package static let backlogAbsenceMin = TimeSpan.seconds(2)
     /// The time for which a move counts.
     package static let window = TimeSpan.seconds(300)
     /// Requests for the same transfer within this time count as a single attempt.
@@ -143,6 +145,14 @@ package struct MoveHistory: Sendable {
         }
         self.absences = absences
     }
+
+    /// Records that the replicas of a node are behind, because it is or was away.
+    package mutating func note(catchingUp node: NodeID, now: Instant) {
+        returnedNodes.note(catchingUp: node, now: now)
+    }
+
+    /// Whether a node has returned, and may still be catching up.
+    func hasJustReturned(_ node: NodeID) -> Bool { returnedNodes.contains(node) }
 
     /// Forgets the leaders of tablets that no longer exist.
     mutating func note(_ tablets: [Placement.Tablet]) {

@@ -218,7 +218,7 @@ package struct Placement: Sendable {
         round.run()
         (planner, history) = (round.planner, round.history)
         planner.balanceReplicas(&history, now: now)
-        planner.transferFromNodesThatMayNotLead()
+        planner.transferFromNodesThatMayNotLead(history)
         planner.sendLeadersHome(&history, now: now)
         planner.balanceLeaders(&history, now: now)
         planner.checkInvariants()

@@ -4,11 +4,11 @@ import TenonCore
 extension Planner {
     /// Transfers the leadership of each tablet away from nodes that may not lead. Balance and
     /// limits do not matter, because an operator is waiting.
-    mutating func transferFromNodesThatMayNotLead() {
+    mutating func transferFromNodesThatMayNotLead(_ history: MoveHistory) {
         for place in tablets.indices {
             guard let leader = node(tablets[place].leader),
                 !leader.mayLead || !leader.health.isFitToLead,
-                let to = bestLeader(for: tablets[place])
+                let to = bestLeader(for: tablets[place], avoiding: history.hasJustReturned)
             else { continue }
             transfer(place, to: to)
         }
@@ -89,13 +89,17 @@ extension Planner {
     /// Returns the best voter to take over from the current leader: a live voter in the most
     /// preferred city. If several voters are equal, the result is the voter whose node leads the
     /// fewest tablets.
-    private mutating func bestLeader(for tablet: Placement.Tablet) -> Int? {
+    ///
+    /// - Parameter isBehind: whether a node is the last choice among equally preferred nodes.
+    private mutating func bestLeader(
+        for tablet: Placement.Tablet, avoiding isBehind: (NodeID) -> Bool = { _ in false }
+    ) -> Int? {
         let view = view(of: tablet)
         let able = tablet.voters.compactMap { index(of: $0.node) }.filter {
             nodes[$0].mayLead && nodes[$0].isAlive && nodes[$0].id != tablet.leader
         }
-        func rank(_ place: Int) -> (Int, Int, Int) {
-            (view.rank(of: place), leaderCounts[place], place)
+        func rank(_ place: Int) -> (Int, Int, Int, Int) {
+            (view.rank(of: place), isBehind(nodes[place].id) ? 1 : 0, leaderCounts[place], place)
         }
         // An unfit node takes over only from a node that must not lead.
         let stable = able.filter { nodes[$0].health.isFitToLead }

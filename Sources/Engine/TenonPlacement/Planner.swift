@@ -22,7 +22,7 @@ struct Planner {
     /// The number of tablets on each set of nodes; empty until the round needs copysets.
     var usedSets: [Family: [[Int]: Int]] = [:]
     /// Whether a phase of this round has handled the tablet, by index in ``tablets``. Later phases
-    /// skip the tablet, except ``transferFromNodesThatMayNotLead()``. Tablets that cannot change
+    /// skip the tablet, except ``transferFromNodesThatMayNotLead(_:)``. Tablets that cannot change
     /// their members count as handled from the start.
     var isHandled: [Bool]
     /// The indexes of the nodes that may get replicas now.

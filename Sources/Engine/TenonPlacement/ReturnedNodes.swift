@@ -1,14 +1,12 @@
 import TenonCore
 
-/// The nodes that returned a moment ago. They get no leadership yet, unless a leader must
-/// hand over.
+/// The nodes that returned a moment ago, or that report a backlog since their return. They get no
+/// leadership yet, unless a leader must hand over.
 ///
 /// Such a node is still making its connections, and its replicas are catching up. A transfer in
-/// this time stops the writes of its tablet for much longer than usual (Docs/Design/Tablets.md).
+/// this time stops the writes of its tablet for much longer than usual (Rule R9).
 struct ReturnedNodes: Sendable {
-    /// The shortest absence after which a node must wait. A shorter absence leaves little work.
-    private static let absenceMin = TimeSpan.seconds(2)
-    /// The time from a node's first answer to the first transfer.
+    /// The time from a node's first answer, and from its last report, to the first transfer.
     private static let wait = TimeSpan.seconds(3)
 
     /// The end of the wait, for each node that has returned.
@@ -20,13 +18,19 @@ struct ReturnedNodes: Sendable {
     mutating func note(_ nodes: [Placement.Node], awaySince: [NodeID: Instant], now: Instant) {
         var waits: [NodeID: Instant] = [:]
         for node in nodes {
-            if let since = awaySince[node.id], now >= since + ReturnedNodes.absenceMin {
+            if let since = awaySince[node.id], now >= since + MoveHistory.backlogAbsenceMin {
                 waits[node.id] = now + ReturnedNodes.wait
             } else if let end = self.waits[node.id], now < end {
                 waits[node.id] = end
             }
         }
         self.waits = waits
+    }
+
+    /// Lets the wait of a node begin anew, because the node is still behind.
+    mutating func note(catchingUp node: NodeID, now: Instant) {
+        guard !isPlanted(.returningNodeLeads) else { return }
+        waits[node] = now + ReturnedNodes.wait
     }
 
     /// Whether `node` still had to wait in the last round.

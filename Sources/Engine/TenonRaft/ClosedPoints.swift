@@ -56,6 +56,9 @@ struct ClosedPoints: Sendable {
 
     private var points: [Point] = []
 
+    /// The index of the newest point; 0 if there is none.
+    var lastIndex: LogIndex { points.last?.index ?? .zero }
+
     /// Adds a point: the log through `index` contains every write that was acknowledged before
     /// `since`.
     ///

@@ -67,6 +67,7 @@ package final class ControlPlane {
                 patience: configuration.balancePatience, now: now)
         case .copies(let report): replica.controller.take(report, from: node, now: now)
         case .vacated(let version): replica.controller.note(vacated: node, knowing: version)
+        case .catchingUp: replica.controller.note(catchingUp: node, now: now)
         case .locality(let text): replica.controller.take(locality: text, of: node)
         case .otherAddresses(let list): replica.controller.take(otherAddresses: list, of: node)
         case .logicSaved(let version): replica.controller.note(saved: version, on: node)

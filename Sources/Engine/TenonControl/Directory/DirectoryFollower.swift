@@ -2,6 +2,7 @@ package import TenonCore
 import TenonDataDirectory
 package import TenonDirectory
 package import TenonNodeLoop
+import TenonNodeSettings
 package import TenonPeerWire
 import TenonPeers
 import TenonReplica
@@ -20,7 +21,7 @@ package import TenonWire
 ///     other nodes ── DirectoryDelta, or pieces of a whole copy ──┘
 ///
 /// A whole copy is needed only after a start or a gap. Otherwise, a change costs the node only the
-/// work for its records (Rule D4).
+/// work for its records (Rule D4). Jobs decode and index the copies that are long.
 package final class DirectoryFollower {
     private let loop: NodeLoop
     private let cluster: ClusterView
@@ -39,6 +40,8 @@ package final class DirectoryFollower {
     private var scannedReplica = ReplicaID.none
     /// Whether the controller's state lacks only the writes that the replica has collected.
     private var followsWrites = false
+    /// Whether a job decodes a fetched copy. The node then fetches no other copy.
+    private var isDecoding = false
 
     init(
         _ loop: NodeLoop, _ peers: Peers, _ gate: RequestGate, _ tablets: TabletTable,
@@ -96,17 +99,42 @@ package final class DirectoryFollower {
         case .stale: break
         case .malformed(let error):
             loop.notice(.error, .fileDamaged, "the directory cannot be read: \(error)")
-        case .done(let state):
-            replica.controller.read(state, through: scan.index)
-            followsWrites = true
-            adoptState(nil)
+        case .read(let records, let version):
+            self.scan = scan
+            let finish: @Sendable () -> JobOutcome = {
+                var state = records
+                state.finish(at: version)
+                return .directoryIndexed(state, IndexedDirectory(state.directory))
+            }
+            guard scan.pages > 1 else { return endScan(of: tablet.replica, scan.index, finish()) }
+            loop.start(.indexDirectory(tablet.replica, scan.index), lane: .read, perform: finish)
         }
     }
 
-    /// Adopts the state that the controller has read, by `delta` if that fits this node's copy.
-    private func adoptState(_ delta: DirectoryDelta?) {
+    /// Takes the content of a replica of tablet 1 after the entry `index`, unless its scan is void.
+    package func endScan(of scanned: ReplicaID, _ index: LogIndex, _ outcome: JobOutcome) {
+        guard case .directoryIndexed(let state, let copy) = outcome, scan?.index == index,
+            tablets.peek(.directory)?.replica == scanned
+        else { return }
+        scan = nil
+        if isLong(replica.controller.state.directory) { loop.free(replica.controller.state) }
+        replica.controller.read(state, through: index)
+        followsWrites = true
+        guard state.numbers != nil else { return }
+        adopt(copy)
+        adoptRules()
+    }
+
+    /// Adopts the change that the controller has read.
+    private func adoptState(_ delta: DirectoryDelta) {
         guard replica.controller.state.numbers != nil else { return }
-        if delta.map(adopt) != true { adopt(replica.controller.state.directory) }
+        if delta.version > cluster.directory.version, !adopt(delta) {
+            adopt(replica.controller.state.indexedDirectory)
+        }
+        adoptRules()
+    }
+
+    private func adoptRules() {
         // A replica that still applies its log can have rules from before a revocation.
         if gate.access.copy.isKnown || isPlanted(.lostRulesGuessed) {
             rules.adopt(replica.controller.state.rules)
@@ -134,7 +162,7 @@ package final class DirectoryFollower {
     /// older.
     package func fetch(_ version: Timestamp, from node: NodeID, now: Instant) {
         readiness.awaitDirectory(version, now: now)
-        guard version > cluster.directory.version,
+        guard version > cluster.directory.version, !isDecoding,
             cluster.assembly.isWanted(version, from: node, now: now)
         else { return }
         let own = cluster.directory.version
@@ -154,16 +182,31 @@ package final class DirectoryFollower {
 
     /// Adds a piece of a newer copy, and asks for the next one.
     package func take(_ piece: DirectoryPiece, from node: NodeID, now: Instant) {
-        do throws(DecodingError) {
-            switch try cluster.assembly.take(piece, from: node, now: now) {
-            case .ignored: break
-            case .more(let version, let offset):
-                peers.tell(.wantDirectory(version, from: offset), to: node)
-            case .whole(let directory):
-                // A new node begins with the form for clients, which differs from the records.
-                if directory.cluster == .none || !cluster.hasLiveDirectory { adopt(directory) }
+        switch cluster.assembly.take(piece, from: node, now: now) {
+        case .ignored: break
+        case .more(let version, let offset):
+            peers.tell(.wantDirectory(version, from: offset), to: node)
+        case .whole(let bytes):
+            let decode: @Sendable () -> JobOutcome = {
+                .directoryDecoded(IndexedDirectory.decoding(bytes))
             }
-        } catch {
+            guard bytes.count > DirectoryPiece.bytesMax else {
+                return decoded(decode(), from: node)
+            }
+            isDecoding = true
+            loop.start(.decodeDirectory(from: node), lane: .read, perform: decode)
+        }
+    }
+
+    /// Takes the decoded copy of another node.
+    package func decoded(_ outcome: JobOutcome, from node: NodeID) {
+        isDecoding = false
+        guard case .directoryDecoded(let result) = outcome else { return }
+        switch result {
+        case .success(let copy):
+            // A new node begins with the form for clients, which differs from the records.
+            if copy.directory.cluster == .none || !cluster.hasLiveDirectory { adopt(copy) }
+        case .failure(let error):
             loop.notice(
                 .warning, .messageDropped,
                 "node \(node) sent a directory that cannot be read: \(error)")
@@ -171,9 +214,19 @@ package final class DirectoryFollower {
     }
 
     /// Replaces this node's copy of the directory if `copy` is newer, and applies the changes.
-    func adopt(_ copy: Directory) {
-        let hasNewNodes = copy.nodes != cluster.directory.nodes
-        if cluster.update(copy) { applyAll(hasNewNodes: hasNewNodes) }
+    func adopt(_ copy: IndexedDirectory) {
+        let hasNewNodes = copy.directory.nodes != cluster.directory.nodes
+        let replaced = cluster.update(copy)
+        if isLong(copy.directory) { loop.free(replaced ?? copy) }
+        guard replaced != nil else { return }
+        replicas.rememberLoss()
+        if hasNewNodes { adoptNodes() }
+        applyKeyspaces()
+    }
+
+    /// Whether the release of a copy is worth a job.
+    private func isLong(_ directory: Directory) -> Bool {
+        directory.tablets.count > loop.configuration.turnBounds.directoryRecords
     }
 
     /// Applies a delta to this node's copy, and to the parts of the node that the delta concerns.
@@ -182,51 +235,46 @@ package final class DirectoryFollower {
     private func adopt(_ delta: DirectoryDelta) -> Bool {
         let new = delta.changed
         let hasNewNodes = new.nodes != cluster.directory.nodes
+        let altersKeyspace = delta.keyspaces.contains { cluster.directory.keyspace($0) != nil }
         let concernsAll =
-            hasNewNodes || new.logic != cluster.directory.logic
+            hasNewNodes || altersKeyspace || new.logic != cluster.directory.logic
             || new.backups != cluster.directory.backups || new.repair != cluster.directory.repair
-        let altered = Set(delta.keyspaces.filter { cluster.directory.keyspace($0) != nil })
         let hasQuotas = cluster.concerns(delta) { $0.quota != KeyspaceQuota() }
         guard cluster.apply(delta) else { return false }
+        replicas.rememberLoss()
+        if hasNewNodes { adoptNodes() }
+        if hasQuotas || !delta.removedKeyspaces.isEmpty {
+            gate.admission.follow(
+                changed: new.tablets, removed: delta.removedTablets, in: cluster.directory,
+                now: gate.meter.now)
+        }
+        if altersKeyspace {
+            gate.meter.adopt(cluster.directory.keyspaces)
+        } else {
+            gate.meter.add(new.keyspaces)
+        }
         guard !concernsAll else {
-            applyAll(hasNewNodes: hasNewNodes)
+            leadership.renewReplicas()
             return true
         }
-        replicas.rememberLoss()
-        if hasQuotas || !delta.removedKeyspaces.isEmpty {
-            gate.admission.adopt(cluster.directory, now: gate.meter.now)
-        }
-        var concerned = delta.tablets.compactMap(tablets.peek)
-        if altered.isEmpty {
-            gate.meter.add(new.keyspaces)
-        } else {
-            gate.meter.adopt(cluster.directory.keyspaces)
-            // The directory may not list the new tablet of a split yet.
-            concerned += tablets.all.filter { altered.contains($0.keyspace) }
-        }
         let priority = leadership.priority
-        for tablet in concerned {
+        for tablet in delta.tablets.compactMap(tablets.peek) {
             replicas.applyKeyspace(to: tablet)
             if tablet.perform(.setPriority(priority)) { tablets.touch(tablet) }
         }
         return true
     }
 
-    private func applyAll(hasNewNodes: Bool) {
-        replicas.rememberLoss()
-        if hasNewNodes {
-            tablets.restChecks.append(contentsOf: peers.adopt(cluster.directory.nodes))
-            members.reportAllSoon()
-        }
-        applyKeyspaces()
+    private func adoptNodes() {
+        tablets.restChecks.append(contentsOf: peers.adopt(cluster.directory.nodes))
+        members.reportAllSoon()
     }
 
-    /// Applies the settings of the keyspaces, and the leader priority, to all tablets.
+    /// Applies the settings of the keyspaces to the gate and to the replicas.
     package func applyKeyspaces() {
         gate.meter.adopt(cluster.directory.keyspaces)
         gate.admission.adopt(cluster.directory, now: gate.meter.now)
-        for tablet in tablets.all { replicas.applyKeyspace(to: tablet) }
-        leadership.applyPriority()
+        leadership.renewReplicas()
     }
 
     /// Saves this node's copy, if that is due.

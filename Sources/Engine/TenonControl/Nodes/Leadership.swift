@@ -40,11 +40,11 @@ package final class Leadership {
             ? .remote : .first
     }
 
-    /// Applies the current ``priority`` to all tablets. If a tablet has another voter in a
-    /// more preferred city, its priority is lower.
-    func applyPriority() {
-        let own = priority
-        for tablet in tablets.all where tablet.perform(.setPriority(own)) { tablets.touch(tablet) }
+    /// Passes the current ``priority`` and the settings of the directory to all replicas. If a
+    /// tablet has another voter in a more preferred city, its priority is lower.
+    func renewReplicas() {
+        tablets.renewSettings(from: loop, priority: priority)
+        loop.wantTurn()
     }
 
     /// Hands the leadership of a tablet to `node`, at the request of the directory's leader.
@@ -77,7 +77,7 @@ package final class Leadership {
 
     /// Follows a change of this node's health.
     package func follow(_ advice: NodeHealth.Advice, now: Instant) {
-        if advice.hasNewPriority { applyPriority() }
+        if advice.hasNewPriority { renewReplicas() }
         if advice.shouldHandOver { handOverToFitterNodes(now: now) }
     }
 

@@ -102,7 +102,7 @@ package final class Timekeeper {
         // Writes may have waited for the time.
         if state.isKnown != before.isKnown { tablets.touchAll() }
         if state.isOwnClockWrong != before.isOwnClockWrong {
-            leadership.applyPriority()
+            leadership.renewReplicas()
             // The successors must know the reason before the directory asks them to hand back.
             if state.isOwnClockWrong { peers.heartbeats.sendSoon() }
         }

@@ -5,6 +5,9 @@ package import TenonCore
 /// The first ``ChangeScan`` of a backlog reads its whole interval, and draws the map. Later scans
 /// read only the stretches that have changes for their batch. Closed versions never change, and the
 /// map names keys instead of blocks, so it outlasts writes, flushes and compactions.
+///
+/// If the changes are many and scattered, each stretch has changes for each batch. The map then
+/// plans a ``ChangeSpool``.
 package struct ChangeMap: Sendable {
     /// Changes that follow each other in the store: by rising keys, then by falling versions.
     struct Stretch {
@@ -26,20 +29,24 @@ package struct ChangeMap: Sendable {
     }
 
     /// The memory above which neighbouring stretches become one, in bytes.
-    private static let bytesMax = 512 << 10
-
+    private let bytesMax: Int
     private let interval: KeyInterval
     private let after: Timestamp
     let through: Timestamp
     private var stretches: [Stretch] = []
     /// The size of changes at which a stretch ends.
     private var stretchBytes = 128
-    /// The approximate memory of the map.
-    package private(set) var bytes = 0
+    /// The approximate memory of the stretches.
+    private var ownBytes = 0
+    private var sample = VersionSample()
 
-    init(of interval: KeyInterval, after: Timestamp, through: Timestamp) {
+    init(of interval: KeyInterval, after: Timestamp, through: Timestamp, bytesMax: Int) {
         (self.interval, self.after, self.through) = (interval.compacted(), after, through)
+        self.bytesMax = bytesMax
     }
+
+    /// The approximate memory of the map.
+    package var bytes: Int { ownBytes + sample.ownBytes }
 
     /// Whether the map has the first changes of `interval` above `version`.
     package func covers(_ interval: KeyInterval, after version: Timestamp) -> Bool {
@@ -53,18 +60,19 @@ package struct ChangeMap: Sendable {
             stretch: Stretch(
                 first: place, last: place, lowest: change.version, highest: change.version,
                 bytes: change.byteCount))
-        while bytes > ChangeMap.bytesMax, stretches.count > 1 {
-            (stretchBytes, bytes) = (stretchBytes * 2, 0)
+        sample.add(bytes: change.byteCount, at: change.version)
+        while ownBytes > bytesMax, stretches.count > 1 {
+            (stretchBytes, ownBytes) = (stretchBytes * 2, 0)
             for stretch in exchange(&stretches, with: []) { append(stretch: stretch) }
         }
     }
 
     private mutating func append(stretch: Stretch) {
         if let last = stretches.indices.last, stretches[last].bytes < stretchBytes {
-            bytes += stretch.last.key.count - stretches[last].last.key.count
+            ownBytes += stretch.last.key.count - stretches[last].last.key.count
             stretches[last].append(stretch)
         } else {
-            bytes += stretch.ownBytes
+            ownBytes += stretch.ownBytes
             stretches.append(stretch)
         }
     }
@@ -84,6 +92,20 @@ package struct ChangeMap: Sendable {
             if missing <= 0 { return end }
         }
         return through
+    }
+
+    /// Returns the last version of a spool for about `bytesMax` of the changes above `version`.
+    /// Returns nil if the batches of such a spool cost less with this map.
+    func end(ofSpoolAfter version: Timestamp, bytesMax: Int, batchBytes: Int) -> Timestamp? {
+        let versions = version.next...end(ofBatchAfter: version, bytes: batchBytes)
+        let visited = stretches.reduce(0) {
+            $0 + (versions.overlaps($1.lowest...$1.highest) ? $1.bytes : 0)
+        }
+        let span = sample.span(after: version, bytesMax: bytesMax)
+        // A spool costs a walk through all stretches, and as much again for its file.
+        guard span.bytes <= bytesMax, span.bytes / batchBytes * visited > 2 * sample.totalBytes
+        else { return nil }
+        return span.end ?? through
     }
 
     /// Returns the first stretch from `place` on that may have a change in `versions`, and moves

@@ -18,12 +18,14 @@ package struct ChangeScan: Sendable {
         case historyGone(floor: Timestamp)
     }
 
-    /// The use of a map.
+    /// The help that a scan has, or leaves for later scans.
     package enum Guide: Sendable {
         case noMap
         case drawsMap
         /// The map covers the start of the scan.
         case follows(ChangeMap)
+        /// A ``ChangeSpool`` has given the first puts and deletes, so the scan needs no walk.
+        case knows(ChangeBatch)
     }
 
     /// The work after which a step begins no further stretch (Rule S9).
@@ -50,7 +52,7 @@ package struct ChangeScan: Sendable {
     /// Starts a scan of the changes above `after`, up to the closed version `through`.
     package init(
         of state: StateMachine, interval: KeyInterval, after: Timestamp, through: Timestamp,
-        guide: Guide = .noMap, bytesMax: Int = 4 << 20
+        guide: Guide = .noMap, bytesMax: Int = 4 << 20, mapBytesMax: Int = 512 << 10
     ) {
         precondition(after < through, "changes after \(after) and up to \(through)")
         self.after = after
@@ -59,7 +61,9 @@ package struct ChangeScan: Sendable {
         var end = through
         switch guide {
         case .noMap: break
-        case .drawsMap: drawn = ChangeMap(of: interval, after: after, through: through)
+        case .drawsMap:
+            drawn = ChangeMap(of: interval, after: after, through: through, bytesMax: mapBytesMax)
+        case .knows(let known): end = min(end, known.through)
         case .follows(let map):
             precondition(map.covers(interval, after: after), "a map without version \(after)")
             followed = map
@@ -71,7 +75,11 @@ package struct ChangeScan: Sendable {
         deletions.isCut = deletions.through < through
         batch = deletions
         bytes = deletions.changes.reduce(0) { $0 + $1.byteCount }
-        if followed == nil { walk = whole } else { beginNextStretch() }
+        switch guide {
+        case .noMap, .drawsMap: walk = whole
+        case .follows: beginNextStretch()
+        case .knows(let known): take(known.changes)
+        }
     }
 
     /// The map for the rest of the backlog; nil without a rest, and before the end of the scan.

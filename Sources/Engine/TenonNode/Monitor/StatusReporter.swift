@@ -91,7 +91,7 @@ final class StatusReporter {
         status.warn(.diskStalled, stallWarning(now: now))
         status.warn(.memory, memoryWarning)
         status.problems += control.keys.warnings
-        for text in loop.cluster.ruleWarnings { status.warn(.acknowledgement, text) }
+        for text in loop.cluster.ruleWarnings() { status.warn(.acknowledgement, text) }
         status.encryption = control.keys.encryptionStatus
         status.masterKey = control.keys.masterKeyHealth
         status.counters.diskReserveBytes = UInt64(host.space.reserve.bytes)

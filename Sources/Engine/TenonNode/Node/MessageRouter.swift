@@ -59,7 +59,7 @@ final class MessageRouter {
         case .removedNode(let version):
             if version > loop.cluster.directory.version { peers.endAsRemoved() }
         case .report, .load, .copies, .vacated, .locality, .otherAddresses, .logicSaved,
-            .requestSplit, .replicaRemoved:
+            .requestSplit, .replicaRemoved, .catchingUp:
             control.plane.take(message, from: node, now: now)
         case .disk(let report): control.health.take(report, from: node, now: now)
         case .vitals(let vitals): control.health.take(vitals, from: node, now: now)

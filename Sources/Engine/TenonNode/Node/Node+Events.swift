@@ -156,6 +156,10 @@ extension Node {
         case .measureDisk: host.space.diskMeasured(outcome)
         case .keys(let job): control.keys.finished(job, outcome, now: now)
         case .saveDirectory: control.directory.saved(outcome)
+        case .decodeDirectory(let node): control.directory.decoded(outcome, from: node)
+        case .indexDirectory(let replica, let index):
+            control.directory.endScan(of: replica, index, outcome)
+        case .freeMemory: break
         case .saveRules: control.rules.saved(outcome, now: now)
         case .openReplica(let record, let isRecorded):
             replicaOpened(record, isRecorded: isRecorded, outcome, now: now)

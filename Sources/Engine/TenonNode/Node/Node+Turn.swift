@@ -58,6 +58,7 @@ extension Node {
         if host.members.beginRoundIfDue(now: now) {
             control.leadership.follow(control.health.lookIfDue(now: now), now: now)
             host.floors.raiseFloors()
+            host.readiness.reportBacklog(now: now)
             requests.reportLoad(now: now)
             host.members.endRound(now: now)
             router.takeOwnMessages(now: now)
@@ -72,6 +73,7 @@ extension Node {
     }
 
     private func runReplicas(now: Instant, wallTime: WallTime) {
+        if tablets.continueRenewal() { loop.wantTurn() }
         for id in peers.takeResumed() { _ = tablets.schedule(id) }
         requests.resumeWaiting(now: now)
         visits.run(now: now, wallTime: wallTime)

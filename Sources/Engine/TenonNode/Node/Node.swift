@@ -87,6 +87,8 @@ package final class Node {
         host.repairs.recordLosses()
         host.space.divideBudgets()
         control.directory.applyKeyspaces()
+        // The first elections need the priorities of all replicas.
+        while tablets.continueRenewal() {}
         if isFormed { host.elections.spreadAll(now: now) }
         peers.beginFormation(now: now)
     }

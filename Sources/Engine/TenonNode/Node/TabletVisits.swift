@@ -25,6 +25,9 @@ final class TabletVisits {
     private var appendOutput = TabletOutput()
     /// An empty list that keeps its memory between the visits of different turns.
     private var spareReplies = Replies()
+    /// The work of this turn's visits so far, and its bound, in commands.
+    private var work = 0
+    private let workMax: Int
 
     /// - Parameter workers: nil if the caller's thread does all work of a turn.
     init(
@@ -36,6 +39,7 @@ final class TabletVisits {
         self.gate = gate
         self.host = host
         tablets = host.tablets
+        workMax = loop.configuration.turnBounds.work
         self.transactions = transactions
         self.monitor = monitor
         facts = NodeFacts(peers, gate.access, host.snapshots.incoming)
@@ -100,7 +104,7 @@ final class TabletVisits {
 
     // MARK: Visits
 
-    /// Visits the tablets that have work.
+    /// Visits the tablets that have work, until their work reaches the bound of a turn (Rule S9).
     ///
     /// - Parameter wallTime: the time of this node's own clock, which is used only in heartbeats.
     func run(now: Instant, wallTime: WallTime) {
@@ -112,13 +116,22 @@ final class TabletVisits {
             slack: peers.heartbeats.slack, rulesVersion: gate.access.copy.rules.version)
         var output = TabletOutput()
         output.swapReplies(with: &spareReplies)
-        if let workers, workers.mayHelp(withTablets: visited.count) {
-            for first in stride(from: 0, to: visited.count, by: TabletWorkers.groupMax) {
-                let group = visited[first...].prefix(TabletWorkers.groupMax)
-                visit(group, with: workers, in: turn, through: &output)
+        let helpers = workers?.mayHelp(withTablets: visited.count) == true ? workers : nil
+        var next = 0
+        work = 0
+        while next < visited.count, work < workMax {
+            if let helpers {
+                let group = visited[next...].prefix(TabletWorkers.groupMax)
+                visit(group, with: helpers, in: turn, through: &output)
+                next += group.count
+            } else {
+                visit(.whole, of: visited[next], in: turn, through: &output)
+                next += 1
             }
-        } else {
-            for tablet in visited { visit(.whole, of: tablet, in: turn, through: &output) }
+        }
+        if next < visited.count {
+            tablets.postpone(visited[next...])
+            loop.wantTurn()
         }
         output.swapReplies(with: &spareReplies)
         tablets.recycle(consume visited)
@@ -151,6 +164,7 @@ final class TabletVisits {
             return host.elections.mayTick(tablet, now: now) { host.idle.isThere($0, now: now) }
         }
         pass(output, of: tablet, now: now)
+        work += output.work
         if part != .opening { endVisit(of: tablet, with: output, now: now) }
         output.removeAll()
     }

@@ -13,13 +13,13 @@ package final class ClusterView {
 
     /// The newest copy of the directory. The copy contains this node while the node is a member.
     package private(set) var directory: Directory
-    /// The preferred leaders of all tablets, from ``directory``.
-    package private(set) var homes: HomeView
+    private var homes: HomeView
     /// The sites of all nodes, from ``directory``.
     package private(set) var sites: SiteView
     /// The tablets that must drop their acknowledgement rule, from ``directory`` (Rule C13).
     package private(set) var lifts: [(tablet: TabletID, number: Generation)]
-    package private(set) var ruleWarnings: [String]
+    /// The value of ``ruleWarnings()``; nil after a change, until a status needs it.
+    private var knownRuleWarnings: [String]?
     /// The node that last announced itself as the directory's leader; 0 while unknown.
     package var leader = NodeID(0)
     package var places = TabletPlaces()
@@ -52,10 +52,9 @@ package final class ClusterView {
         journal = DirectoryJournal(at: first.version)
         addresses = AddressBook(of: node, configuration, nodes: first.nodes)
         self.abandonedTablets = abandonedTablets
-        homes = HomeView(first)
+        homes = HomeView(first.nodes)
         sites = SiteView(first)
         lifts = first.pendingLifts
-        ruleWarnings = first.acknowledgementWarnings
     }
 
     /// The cluster version of the entries that this node proposes, and of the requests that it
@@ -102,6 +101,24 @@ package final class ClusterView {
     /// Returns the keyspace of a tablet without a copy of its record; nil for an unknown tablet.
     package func keyspace(of tablet: TabletID) -> KeyspaceID? { index.keyspace(of: tablet) }
 
+    /// Whether another voter of a tablet is in a more preferred site than `node`.
+    ///
+    /// - Complexity: O(log keyspaces + homes).
+    package func isRemote(
+        _ node: NodeID, _ id: TabletID, ignoring isLost: (NodeID) -> Bool = { _ in false }
+    ) -> Bool {
+        guard let tablet = index.tablet(id), let keyspace = directory.keyspace(tablet.keyspace)
+        else { return false }
+        return homes.isRemote(node, tablet, by: keyspace.policy, ignoring: isLost)
+    }
+
+    /// Returns the warnings about acknowledgement rules that are not in force (Rule C13).
+    package func ruleWarnings() -> [String] {
+        let warnings = knownRuleWarnings ?? directory.acknowledgementWarnings
+        knownRuleWarnings = warnings
+        return warnings
+    }
+
     /// Whether a delta changes a keyspace that satisfies `test` before or after it, or a tablet of
     /// such a keyspace.
     package func concerns(_ delta: DirectoryDelta, where test: (Directory.Keyspace) -> Bool) -> Bool
@@ -114,18 +131,19 @@ package final class ClusterView {
     }
 
     /// Replaces the copy of the directory by a newer copy.
-    /// - Returns: false if `newer` is not newer.
-    package func update(_ newer: Directory) -> Bool {
-        guard newer.version > directory.version else { return false }
-        noteChange(towards: newer)
-        directory = newer
-        index = DirectoryIndex(newer)
-        journal = DirectoryJournal(at: newer.version)
+    /// - Returns: the replaced copy, whose release can take long; nil if `newer` is not newer.
+    package func update(_ newer: IndexedDirectory) -> (any Sendable)? {
+        guard newer.directory.version > directory.version else { return nil }
+        let replaced = (directory, index)
+        noteChange(towards: newer.directory)
+        directory = newer.directory
+        index = newer.index
+        journal = DirectoryJournal(at: directory.version)
         places.keepOnly { [index] in index.keyspace(of: $0) != nil }
-        homes = HomeView(newer)
-        sites = SiteView(newer)
+        homes = HomeView(directory.nodes)
+        sites = SiteView(directory)
         findRules()
-        return true
+        return replaced
     }
 
     /// Applies a delta to the copy of the directory (Rule D4).
@@ -143,10 +161,9 @@ package final class ClusterView {
         journal.append(delta)
         for id in delta.removedTablets { places.forget(id) }
         if keepsNodes {
-            homes.follow(delta, in: directory)
             sites.follow(delta)
         } else {
-            homes = HomeView(directory)
+            homes = HomeView(directory.nodes)
             sites = SiteView(directory)
         }
         if hasRules { findRules() }
@@ -155,7 +172,7 @@ package final class ClusterView {
 
     private func findRules() {
         lifts = directory.pendingLifts
-        ruleWarnings = directory.acknowledgementWarnings
+        knownRuleWarnings = nil
     }
 
     private func noteChange(towards newer: Directory) {

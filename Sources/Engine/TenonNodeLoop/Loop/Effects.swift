@@ -1,5 +1,6 @@
 package import TenonCore
 package import TenonDataDirectory
+package import TenonDirectory
 package import TenonKV
 package import TenonLog
 package import TenonStore
@@ -119,6 +120,10 @@ package enum JobOutcome: Sendable {
     case snapshotWritten(SnapshotReceiver)
     /// Entries from the archive; nil if they cannot be read.
     case archivedEntries([Entry]?)
+    indirect case spooled(SpoolJob.Outcome)
+    indirect case directoryDecoded(Result<IndexedDirectory, DecodingError>)
+    /// The finished content of tablet 1, and its directory with another index.
+    indirect case directoryIndexed(DirectoryState, IndexedDirectory)
     case replicaOpened(OpenedReplica)
     /// The number of bytes that the scrubber has verified; 0 at the end of the table.
     case scrubbed(bytes: Int)

@@ -61,6 +61,12 @@ package enum JobPurpose {
     case openReplica(ReplicaRecord, isRecorded: Bool)
     /// Writes the node's copy of the directory.
     case saveDirectory
+    /// Decodes and indexes a long copy of the directory that this node has sent.
+    case decodeDirectory(from: NodeID)
+    /// Indexes the records that a scan has read from this replica of tablet 1, after this entry.
+    case indexDirectory(ReplicaID, LogIndex)
+    /// Frees memory that is no longer in use.
+    case freeMemory
     /// Writes the node's copy of the access rules.
     case saveRules
     case keys(KeyJob)
@@ -91,7 +97,7 @@ package enum JobPurpose {
         case .openReplica(let record, _): .tablet(record.tablet)
         case .snapshotSend(let key), .snapshotReceive(let key): .tablet(key.tablet)
         case .saveDirectory, .saveRules, .saveIdentity, .measureDisk, .keys: .node
-        case .archiveChange, .archiveRead: .node
+        case .archiveChange, .archiveRead, .decodeDirectory, .indexDirectory, .freeMemory: .node
         }
     }
 }
@@ -110,6 +116,8 @@ package enum TabletJob: Sendable, Hashable {
     case digestBlocks
     /// Blocks for a watch that is behind.
     case watchBlocks
+    /// Work on the sorted backlog of such a watch, with the number of the job.
+    case watchSpool(UInt64)
     /// Blocks for the search for expired values.
     case expiryBlocks
     /// Blocks for a page that the source of a merge sends.

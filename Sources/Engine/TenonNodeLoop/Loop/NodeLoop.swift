@@ -76,4 +76,22 @@ package final class NodeLoop {
 
     /// Removes a job that has ended, and returns its purpose.
     package func finish(_ job: JobID) -> JobPurpose { jobs.finish(job) }
+
+    /// Releases a large value on another thread. The caller drops its own copies in this turn.
+    package func free(_ value: any Sendable) {
+        let waste = Waste(value)
+        start(.freeMemory, lane: .read) {
+            waste.value = nil
+            return .done
+        }
+    }
+}
+
+/// A value that a job releases. The event loop may hold the job itself for longer.
+///
+/// `@unchecked Sendable`: only the job uses the value.
+private final class Waste: @unchecked Sendable {
+    var value: (any Sendable)?
+
+    init(_ value: any Sendable) { self.value = value }
 }

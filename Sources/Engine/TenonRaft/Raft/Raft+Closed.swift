@@ -22,6 +22,9 @@ extension Raft {
     /// write that was acknowledged earlier. Returns nil if no such time is known.
     package func closedSince(applied index: LogIndex) -> Instant? { closed.since(applied: index) }
 
+    /// The highest index that this replica knows to be committed. Its own log may end before it.
+    package var knownCommit: LogIndex { max(commit, closed.lastIndex) }
+
     /// Records the result of a confirmed read (Rule C2). The read was requested at `since`, so the
     /// log through `index` contains every write that was acknowledged before.
     package mutating func noteClosed(_ index: LogIndex, since: Instant) {

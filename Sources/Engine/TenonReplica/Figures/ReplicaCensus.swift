@@ -4,7 +4,7 @@ package import TenonWire
 
 /// The state that a tablet keeps for the ``ReplicaCensus``.
 struct TabletTally {
-    /// The shortest period over which the rate of requests is measured.
+    /// The shortest period over which the rate of requests is measured, and the age of a backlog.
     private static let window = TimeSpan.seconds(1)
 
     /// Whether the census will count the tablet again.
@@ -18,6 +18,16 @@ struct TabletTally {
     private(set) var requestsPerSecond: UInt32 = 0
     private var requests: UInt64 = 0
     private var windowStart = Instant.zero
+
+    /// A committed entry that the replica had not applied at a count, and the time of that count.
+    private var owed: (index: LogIndex, since: Instant)?
+
+    /// Notes the progress of the replica. Returns whether it has owed an entry for a whole window.
+    mutating func noteBacklog(applied: LogIndex, committed: LogIndex, now: Instant) -> Bool {
+        if let owed, applied < owed.index { return now >= owed.since + TabletTally.window }
+        owed = applied < committed ? (committed, now) : nil
+        return false
+    }
 
     /// Whether the rate will change even without a further request.
     var hasRequests: Bool { requests > 0 || requestsPerSecond > 0 }
@@ -51,6 +61,9 @@ package final class ReplicaCensus {
     package private(set) var figures: [ReplicaFigures] = []
     /// The number of replicas that know a leader, but are behind since the node's start.
     package private(set) var catchingUpCount = 0
+    /// The number of voters that know a leader, but are more than a second behind it, or take no
+    /// entries for lack of memory.
+    package private(set) var backlogCount = 0
     /// The number of idle replicas whose group has other voters. Such a replica is idle only while
     /// the nodes of these voters answer (Rule C9).
     package private(set) var restingInGroupCount = 0
@@ -64,6 +77,7 @@ package final class ReplicaCensus {
         var index: Int
         var isCatchingUp = false
         var isRestingInGroup = false
+        var hasBacklog = false
         var memoryBytes = 0
     }
 
@@ -107,16 +121,31 @@ package final class ReplicaCensus {
         new.lags = tablet.lags(after: figures(of: tablet.id)?.lags ?? [], at: time)
         count(
             new, isCatchingUp: tablet.status.isBehindSinceStart && tablet.status.knowsLeader,
-            isRestingInGroup: tablet.membership.incoming.count > 1 && tablet.isResting)
+            isRestingInGroup: tablet.membership.incoming.count > 1 && tablet.isResting,
+            hasBacklog: noteBacklog(of: tablet, now: now))
+    }
+
+    /// Returns whether a replica belongs to ``backlogCount``.
+    private func noteBacklog(of tablet: Tablet, now: Instant) -> Bool {
+        guard tablet.status.knowsLeader, tablet.problem == nil,
+            tablet.membership.isVoter(tablet.replica)
+        else { return false }
+        let isLate = tablet.tally.noteBacklog(
+            applied: tablet.raft.applied, committed: tablet.raft.knownCommit, now: now)
+        // A replica can catch up, or continue after its pause, without another visit.
+        if isLate || tablet.raft.dropsEntries { enqueue(tablet) }
+        return isLate || tablet.raft.dropsEntries
     }
 
     /// Replaces the figures of a replica.
-    func count(_ new: ReplicaFigures, isCatchingUp: Bool, isRestingInGroup: Bool) {
+    func count(
+        _ new: ReplicaFigures, isCatchingUp: Bool, isRestingInGroup: Bool, hasBacklog: Bool = false
+    ) {
         let old = marks[new.status.tablet] ?? Marks(index: figures.count)
         if old.index == figures.count { figures.append(new) } else { figures[old.index] = new }
         let current = Marks(
             index: old.index, isCatchingUp: isCatchingUp, isRestingInGroup: isRestingInGroup,
-            memoryBytes: new.replicaMemoryBytes)
+            hasBacklog: hasBacklog, memoryBytes: new.replicaMemoryBytes)
         marks[new.status.tablet] = current
         add(old, times: -1)
         add(current, times: 1)
@@ -136,6 +165,7 @@ package final class ReplicaCensus {
     private func add(_ replica: Marks, times: Int) {
         if replica.isCatchingUp { catchingUpCount += times }
         if replica.isRestingInGroup { restingInGroupCount += times }
+        if replica.hasBacklog { backlogCount += times }
         replicaMemoryBytes += times * replica.memoryBytes
     }
 }

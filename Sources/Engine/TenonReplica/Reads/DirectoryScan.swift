@@ -1,6 +1,7 @@
 package import TenonCore
 package import TenonDirectory
 import TenonKV
+import TenonNodeSettings
 package import TenonStore
 
 /// Reads and decodes the whole content of tablet 1, one page in each turn (Rule S9).
@@ -9,21 +10,22 @@ package struct DirectoryScan {
         /// These blocks must be loaded first, and then passed to ``add(_:)``.
         case needs(BlockRead)
         case more
-        case done(DirectoryState)
+        /// The scan has all records of this version, and ends. The caller finishes the state.
+        case read(DirectoryState, at: Timestamp)
         case malformed(DecodingError)
         /// The version of the scan is no longer readable. A new scan must begin.
         case stale
-        /// A job is loading blocks.
+        /// A job is loading blocks, or the caller is finishing the state.
         case waiting
     }
 
-    /// The records of a page: a few milliseconds of work.
-    static let recordsPerTurn = 1_024
-
     /// The last entry that was applied when the scan began.
     package let index: LogIndex
+    /// The number of pages so far.
+    package private(set) var pages = 0
     private var blocks = PinnedBlocks()
     private var isWaiting = false
+    private var isOver = false
     private var state = DirectoryState()
     private var token: Bytes?
 
@@ -36,8 +38,9 @@ package struct DirectoryScan {
 
     /// Reads the next page from the replica of tablet 1.
     package mutating func step(_ tablet: Tablet) -> Step {
-        guard !isWaiting else { return .waiting }
-        let request = TabletScan(.everything, limit: Self.recordsPerTurn, pageToken: token)
+        guard !isWaiting, !isOver else { return .waiting }
+        let limit = tablet.configuration.turnBounds.directoryRecords
+        let request = TabletScan(.everything, limit: limit, pageToken: token)
         switch tablet.machine.scan(request, blocks: blocks) {
         case .needs(let read):
             isWaiting = true
@@ -51,9 +54,10 @@ package struct DirectoryScan {
             }
             token = page.pageToken
             blocks = PinnedBlocks()
+            pages += 1
             guard token == nil else { return .more }
-            state.finish(at: page.at)
-            return .done(state)
+            isOver = true
+            return .read(exchange(&state, with: DirectoryState()), at: page.at)
         }
     }
 }

@@ -103,7 +103,10 @@ extension Tablet {
         // The age of the data counts until the answer. Only the next turn knows the current time,
         // so that turn serves the read.
         // During a restore, the store can be newer than the state machine.
-        if read.staleness != .none || applying.isPaused { return reads.enqueue(read) }
+        // The slices of many reads can resume together, and only a turn bounds their work.
+        if read.staleness != .none || applying.isPaused || read.slices != nil {
+            return reads.enqueue(read)
+        }
         serve(&read, into: &output)
     }
 

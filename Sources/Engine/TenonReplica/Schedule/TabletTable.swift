@@ -35,6 +35,7 @@ package final class TabletTable {
     private var touched: [Tablet] = []
     private var timers = TabletTimers()
     private var largeEntries = LargeEntries()
+    private var renewal = Renewal()
     private let clock: NodeClock
     /// Idle groups that may have to wake (Rule C9). The loss of a node affects thousands of groups
     /// at once, so each turn checks only some of them.
@@ -73,6 +74,7 @@ package final class TabletTable {
         tablet.agenda.isInTable = true
         let index = all.lastIndex { $0.id < tablet.id }.map { $0 + 1 } ?? 0
         all.insert(tablet, at: index)
+        renewal.add(tablet)
         touch(tablet)
     }
 
@@ -117,6 +119,7 @@ package final class TabletTable {
     /// Does the same for a request for data, or for the messages that replicate it. The visit skips
     /// the chores, unless it finds a reason for them.
     package func prepareForTraffic(_ tablet: Tablet) {
+        if renewal.isUnderWay, !isPlanted(.renewalAwaited) { renew(tablet) }
         enlist(tablet)
         tablet.times.agreed = clock.time
         tablet.times.newestAcceptable = clock.newestAcceptable
@@ -165,6 +168,23 @@ package final class TabletTable {
         if tablet.raft.hasReady { prepareForGet(tablet) }
     }
 
+    /// Begins to pass the directory of `loop` and the node's election priority to all replicas.
+    package func renewSettings(from loop: NodeLoop, priority: LeaderPriority) {
+        renewal.begin(of: count, from: loop, priority: priority)
+        _ = continueRenewal()
+    }
+
+    /// Renews the settings of the next replicas. Returns whether further replicas are left.
+    package func continueRenewal() -> Bool {
+        guard renewal.isUnderWay else { return false }
+        for tablet in renewal.takeSlice(of: all) { renew(tablet) }
+        return renewal.isUnderWay
+    }
+
+    private func renew(_ tablet: Tablet) {
+        if renewal.renew(tablet) { touch(tablet) }
+    }
+
     /// Schedules a check of all idle groups that are led here.
     func checkLedRests() {
         for tablet in all where tablet.isResting && tablet.isLeader { restChecks.append(tablet.id) }
@@ -209,8 +229,18 @@ package final class TabletTable {
             touched = Array(taken[TabletTable.visitsPerTurnMax...])
             taken.removeLast(touched.count)
         }
+        if renewal.isUnderWay { for tablet in taken { renew(tablet) } }
         for tablet in taken { tablet.agenda.isTouched = false }
         return taken
+    }
+
+    /// Lets the next turn begin with tablets that this turn has taken, but not visited.
+    package func postpone(_ skipped: ArraySlice<Tablet>) {
+        let untouched = skipped.filter { !$0.agenda.isTouched }
+        // A get may have touched a tablet again, whose earlier work is still undone.
+        for tablet in skipped where tablet.agenda.isTouched { tablet.agenda.hasOnlyGets = false }
+        for tablet in untouched { tablet.agenda.isTouched = true }
+        touched = untouched + touched
     }
 
     /// Takes back the result of ``takeTouched(now:)``, so that the next turn can use its memory.

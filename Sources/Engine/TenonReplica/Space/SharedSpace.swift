@@ -69,6 +69,7 @@ package final class SharedSpace {
             tablet.trimmer.retainedBytes = configuration.retainedLogBytes / parts
             tablet.scrub.bytesPerSecond = configuration.scrubBytesPerSecond / parts
             tablet.reads.watches.recentBytesMax = watched
+            tablet.reads.watches.spaceParts = parts
             tablet.storeWork.needsTurns = parts > compactions.width
         }
     }

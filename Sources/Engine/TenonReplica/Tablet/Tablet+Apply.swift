@@ -51,6 +51,8 @@ extension Tablet {
 
     /// The bytes of copied values that count like one command.
     private static let copiedBytesPerCommand = 256
+    /// The growth of the memtable that counts like one command. The kernel clears each new page.
+    private static let newBytesPerCommand = 512
 
     /// Continues the apply of an entry.
     ///
@@ -69,10 +71,12 @@ extension Tablet {
             reads.watches.recent != nil || applying.directoryWrites != nil
             || !transactions.pauses.isEmpty
         let bytesMax = applying.permit.answerBytesMax(in: store.configuration)
+        let before = store.memtableBytes
         switch try machine.apply(entry, reads: element.reads, answerBytesMax: bytesMax) {
         case .done(let outcomes):
             let copies = element.reads.copiedBytes / Tablet.copiedBytesPerCommand
-            return (outcomes, max(1, outcomes.count) + element.reads.count + copies)
+            let growth = (store.memtableBytes - before) / Tablet.newBytesPerCommand
+            return (outcomes, max(1, outcomes.count) + element.reads.count + copies + growth)
         case .needs(let read):
             applying.countDelay()
             load(read, for: element, at: entry.index, into: &output)

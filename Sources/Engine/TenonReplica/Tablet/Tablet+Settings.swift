@@ -19,6 +19,8 @@ struct TabletSettings {
     var isRemote = false
     /// The cluster version of the entries that this replica proposes (Rule S6).
     var clusterVersion = ClusterVersion.oldestLive
+    /// The number of the last change of the node's settings that the replica has (``Renewal``).
+    var revision: UInt64 = 0
 }
 
 /// The settings that a replica takes from its node.
@@ -28,7 +30,7 @@ extension Tablet {
     /// - Returns: whether the replica needs a turn.
     /// - Complexity: O(log keyspaces + log nodes).
     package func follow(_ cluster: ClusterView, on node: NodeID) -> Bool {
-        settings.isRemote = cluster.homes.isRemote(node, id)
+        settings.isRemote = cluster.isRemote(node, id)
         settings.clusterVersion = isPlanted(.newestLogicAtOnce) ? .newest : cluster.versionInForce
         // Until tablet 1 has committed a migration, new tables keep their older formats.
         store.logic = isPlanted(.newestLogicAtOnce) ? .newest : cluster.directory.logic.inForce

@@ -191,6 +191,8 @@ extension Tablet {
         // The node has given these blocks to their reader.
         case (.directoryBlocks, .blocks), (.mergeBlocks, .blocks): break
         case (.watchBlocks, .blocks(let loaded)): resumeCatchUp(with: loaded)
+        case (.watchSpool(let number), .spooled(let outcome)):
+            resumeCatchUp(afterJob: number, outcome, into: &output)
         case (.expiryBlocks, .blocks(let loaded)): resumeExpiry(with: loaded)
         case (.digestBlocks, .blocks(let loaded)):
             digests.content.add(loaded)

@@ -32,7 +32,7 @@ extension Tablet {
         let round = times.lastUpkeep + Tablet.upkeepInterval
         if check <= horizon, hasWaiting { due = min(due, check) }
         if let idle = reads.watches.idleDeadline { due = min(due, idle) }
-        if let idle = reads.watches.maps.deadline { due = min(due, idle) }
+        due = min(due, reads.watches.aids.deadline)
         if round <= horizon, hasLeaderUpkeep { due = min(due, round) }
         return due
     }

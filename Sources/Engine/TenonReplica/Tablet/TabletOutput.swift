@@ -69,6 +69,8 @@ package struct TabletOutput {
     /// The commands and the look-ups of this turn so far, which count towards its bounds (Rule S9).
     var commands = 0
     var lookUps = 0
+    /// The work of this turn so far, in commands.
+    package var work: Int { commands + lookUps }
     /// Whether this turn has applied an entry.
     package var hasApplied: Bool { commands > 0 }
     /// Takes the reads while a worker runs the tablet; nil on the event loop. A worker may read

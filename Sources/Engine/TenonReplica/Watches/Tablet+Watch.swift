@@ -1,6 +1,7 @@
 import TenonCore
 import TenonKV
 import TenonNodeLoop
+import TenonNodeSettings
 import TenonStore
 import TenonWaiting
 import TenonWire
@@ -101,7 +102,7 @@ extension Tablet {
             }
         }
         for read in reads.takeLocked(where: isDue) { reads.enqueue(read.withoutWait.woken) }
-        reads.watches.maps.removeIdle(now: now)
+        reads.watches.aids.removeIdle(isDiskShort: store.space.isShort, now: now)
         guard let idle = reads.watches.idleDeadline, now >= idle else { return }
         restartWatches()
     }
@@ -110,7 +111,7 @@ extension Tablet {
     /// replica has changes that it has never applied.
     func restartWatches() {
         reads.watches.recent = nil
-        reads.watches.maps = BacklogMaps()
+        reads.watches.aids = BacklogAids()
         let all = reads.watches.waiting.removeAll() + reads.watches.removeLagging()
         for read in all { reads.enqueue(read) }
     }
@@ -122,7 +123,7 @@ extension Tablet {
         guard reads.watches.catchUp != nil || !reads.watches.behind.isEmpty else { return }
         for _ in 0..<Tablet.catchUpStepsPerTurn {
             if reads.watches.catchUp == nil { beginCatchUp(into: &output) }
-            guard reads.watches.catchUp?.isLoading == false,
+            guard reads.watches.catchUp?.isWaiting == false,
                 var catchUp = exchange(&reads.watches.catchUp, with: nil)
             else { return }
             guard catchUp.countMemory() else {
@@ -130,17 +131,20 @@ extension Tablet {
                 continue
             }
             switch catchUp.scan.step(machine, blocks: catchUp.blocks) {
-            case .needs(let read):
+            case .needs(let job):
+                catchUp.spoolJob = start(job, into: &output)
+                reads.watches.catchUp = catchUp
+            case .scanned(.needs(let read)):
                 catchUp.isLoading = true
                 reads.watches.catchUp = catchUp
                 output.jobs.append((.watchBlocks, .read, BackgroundJob.loading(read)))
-            case .more:
+            case .scanned(.more):
                 catchUp.blocks = PinnedBlocks()
                 reads.watches.catchUp = catchUp
-            case .done(let batch):
-                reads.watches.maps.keep(catchUp.scan.map, now: times.lastTurn)
+            case .scanned(.done(let batch)):
+                reads.watches.aids.keep(from: catchUp.scan, after: batch, now: times.lastTurn)
                 finish(catchUp.read, with: batch, into: &output)
-            case .historyGone(let floor):
+            case .scanned(.historyGone(let floor)):
                 let refusal = Refusal(ReadError.historyGone(floor: floor))
                 answer(catchUp.read.waiter, .refusal(refusal), into: &output)
             }
@@ -164,9 +168,12 @@ extension Tablet {
                 continue
             }
             reached(.watchReadsStore)
-            let scan = ChangeScan(
-                of: machine, interval: request.interval, after: after, through: closed,
-                guide: reads.watches.maps.takeGuide(for: request.interval, after: after))
+            let aids = reads.watches.aids.aids(
+                for: request.interval, after: after,
+                diskBytesMax: store.space.bytesForScratchFiles / reads.watches.spaceParts)
+            let scan = BacklogScan(
+                of: machine, interval: request.interval, after: after, through: closed, aids: aids,
+                batchBytes: configuration.turnBounds.backlogBytes)
             reads.watches.catchUp = WatchWork.CatchUp(read: read, scan: scan)
         }
     }
@@ -184,6 +191,27 @@ extension Tablet {
         let result = makeAnswer(batch, to: read)
         guard read.claimMemory(result.valueBytes) else { return hold(read, into: &output) }
         answer(&read, with: result, into: &output)
+    }
+
+    /// Starts a job on a spool, and returns its number.
+    private func start(_ job: SpoolJob, into output: inout TabletOutput) -> UInt64 {
+        reads.watches.spoolJobs += 1
+        // A write is long work, and must not overtake the removal of the store's folder.
+        let lane: BackgroundJob.Lane = if case .write = job { .bulk } else { .read }
+        output.jobs.append((.watchSpool(reads.watches.spoolJobs), lane, { .spooled(job.run()) }))
+        return reads.watches.spoolJobs
+    }
+
+    /// Continues the scan after a job on its spool.
+    func resumeCatchUp(
+        afterJob number: UInt64, _ outcome: SpoolJob.Outcome, into output: inout TabletOutput
+    ) {
+        guard reads.watches.catchUp?.spoolJob == number else { return }
+        reads.watches.catchUp?.spoolJob = nil
+        reads.watches.catchUp?.scan.resume(after: outcome, machine)
+        guard case .failed(let error) = outcome else { return }
+        let text = "tablet \(id): a watch catches up slowly, without its temporary file: \(error)"
+        output.notices.append(Notice(.warning, .fileFailed, tablet: id, text))
     }
 
     /// Continues the scan after a job has loaded its missing blocks.

@@ -8,9 +8,14 @@ struct WatchWork {
     /// The scan of the store for a watch that is behind the recent changes.
     struct CatchUp {
         var read: PendingRead
-        var scan: ChangeScan
+        var scan: BacklogScan
         var blocks = PinnedBlocks()
         var isLoading = false
+        /// The number of the job on the spool for which the scan waits; nil if there is none.
+        var spoolJob: UInt64?
+
+        /// Whether the scan waits for a job.
+        var isWaiting: Bool { isLoading || spoolJob != nil }
 
         /// Counts the scan's growth as memory for the client's answers, because a watch can have a
         /// scan in each of many tablets. Returns false if this memory is used up.
@@ -34,7 +39,11 @@ struct WatchWork {
     var recentBytesMax = WatchWork.tabletBytesMax
     /// The scan under way. A tablet runs one scan at a time, because each scan takes megabytes.
     var catchUp: CatchUp?
-    var maps = BacklogMaps()
+    var aids = BacklogAids()
+    /// The number of equal parts into which the node divides its space for spools.
+    var spaceParts = 1
+    /// The number of jobs on spools so far. A job can outlast its scan.
+    var spoolJobs: UInt64 = 0
     /// Requests that wait for their scan.
     var behind = FIFO<PendingRead>()
     /// The principals that have had their turn in this round over ``behind``.
@@ -55,8 +64,8 @@ struct WatchWork {
     /// The time at which the recent changes are dropped; nil if there are none.
     var idleDeadline: Instant? { recent == nil ? nil : lastRequest + WatchWork.idleMax }
 
-    /// The memory of the recent changes and the maps.
-    var bytes: Int { (recent?.bytes ?? 0) + maps.bytes }
+    /// The memory of the recent changes, the maps and the spools.
+    var bytes: Int { (recent?.bytes ?? 0) + aids.bytes }
 
     /// Removes and returns the requests that read the store, or wait to do so.
     mutating func removeLagging() -> [PendingRead] {

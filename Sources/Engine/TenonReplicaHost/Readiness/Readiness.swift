@@ -19,6 +19,7 @@ package final class Readiness {
     private var awaited = AwaitedReplicas()
     private var assigned = AssignedReplicas()
     private var contact = QuorumContact()
+    private var nodeReturn = NodeReturn()
 
     init(_ loop: NodeLoop, _ peers: Peers, _ tablets: TabletTable, _ census: ReplicaCensus) {
         self.loop = loop
@@ -90,6 +91,16 @@ package final class Readiness {
         awaited.expire(now: now)
         noteContact(now: now)
         reviewAssignedReplicas(now: now)
+        guard contact.isRecent(now: now) else { return }
+        nodeReturn.noteContact(hasBacklog: census.backlogCount > 0, now: now)
+    }
+
+    /// Asks the directory's leader for no leaderships, while this node catches up after a return.
+    package func reportBacklog(now: Instant) {
+        guard census.backlogCount > 0, nodeReturn.isUnderWay(now: now),
+            loop.cluster.versionInForce >= .safeDefaults
+        else { return }
+        peers.tell(.catchingUp, to: loop.cluster.leader)
     }
 
     private func reviewAssignedReplicas(now: Instant) {

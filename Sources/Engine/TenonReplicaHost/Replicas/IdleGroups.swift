@@ -132,7 +132,7 @@ package final class IdleGroups {
         guard isSilent(tablet.leaderNode) else { return }
         elections.hasten(
             tablet, among: count, now: now, isThere: { isThere($0, now: now) },
-            isFirst: { !loop.cluster.homes.isRemote(loop.id, tablet.id, ignoring: isSilent) })
+            isFirst: { !loop.cluster.isRemote(loop.id, tablet.id, ignoring: isSilent) })
     }
 
     /// Follows the change of a route. Leaders must learn which followers are behind a relay, and

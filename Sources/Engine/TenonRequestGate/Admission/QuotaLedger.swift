@@ -39,8 +39,10 @@ package struct QuotaLedger {
 
     private var accounts: [KeyspaceID: Account] = [:]
     private var entries: [TabletID: Entry] = [:]
-    /// The keyspaces with a rate, and the tablets with an entry, in the directory's order.
+    /// The keyspaces with a rate, and those with a limit of bytes, in the directory's order.
     private var rated: [KeyspaceID] = []
+    private var limited: [KeyspaceID] = []
+    /// The tablets with an entry.
     private var sized: [TabletID] = []
     private var nextSized = 0
     private var reportedAt = Instant.zero
@@ -49,33 +51,67 @@ package struct QuotaLedger {
     /// Whether any keyspace has a limit of bytes.
     var limitsBytes: Bool { !sized.isEmpty }
 
-    /// Takes up a new copy of the directory.
+    /// Takes up a new copy of the directory. - Complexity: O(keyspaces + their limited tablets).
     mutating func adopt(_ directory: Directory) {
-        let oldAccounts = accounts
-        let oldEntries = entries
-        accounts = [:]
-        entries = [:]
-        rated = []
+        adoptAccounts(of: directory)
+        let oldEntries = exchange(&entries, with: [:])
         sized = []
+        for keyspace in limited {
+            accounts[keyspace]?.bytes = 0
+            for tablet in directory.tablets(of: keyspace) {
+                sized.append(tablet.id)
+                enter(tablet, after: oldEntries[tablet.id])
+            }
+        }
+    }
+
+    /// Takes up a directory that differs from the last one only in keyspaces, and in these tablets.
+    /// Visits other tablets only if a keyspace gets or loses its limit of bytes.
+    mutating func follow(changed: [TabletDescriptor], removed: [TabletID], in directory: Directory)
+    {
+        let before = limited
+        adoptAccounts(of: directory)
+        guard limited == before else { return adopt(directory) }
+        let gone = Set(removed.filter { removeEntry(of: $0) != nil })
+        if !gone.isEmpty { sized.removeAll(where: gone.contains) }
+        for tablet in changed where accounts[tablet.keyspace]?.quota.bytesMax != nil {
+            let old = removeEntry(of: tablet.id)
+            if old == nil { sized.append(tablet.id) }
+            enter(tablet, after: old)
+        }
+    }
+
+    private mutating func adoptAccounts(of directory: Directory) {
+        let oldAccounts = exchange(&accounts, with: [:])
+        rated = []
+        limited = []
         for keyspace in directory.keyspaces where keyspace.quota.hasLimit {
             let quota = keyspace.quota
             let old = oldAccounts[keyspace.id]
             let kept = old?.quota.rateMax == quota.rateMax ? old?.rate : nil
             let rate = kept ?? quota.rateMax.map { RateShare(requestsPerSecond: $0) }
-            accounts[keyspace.id] = Account(name: keyspace.name, quota: quota, rate: rate)
+            let bytes = quota.bytesMax == nil ? 0 : old?.bytes ?? 0
+            accounts[keyspace.id] = Account(
+                name: keyspace.name, quota: quota, rate: rate, bytes: bytes)
             if rate != nil { rated.append(keyspace.id) }
+            if quota.bytesMax != nil { limited.append(keyspace.id) }
         }
-        guard !accounts.isEmpty else { return }
-        for tablet in directory.tablets where accounts[tablet.keyspace]?.quota.bytesMax != nil {
-            // After a split or a merge, the old size would count some keys twice.
-            let old = oldEntries[tablet.id].flatMap {
-                $0.generation == tablet.generation && $0.keyspace == tablet.keyspace ? $0 : nil
-            }
-            entries[tablet.id] =
-                old ?? Entry(keyspace: tablet.keyspace, generation: tablet.generation)
-            accounts[tablet.keyspace]?.bytes += old?.bytes ?? 0
-            sized.append(tablet.id)
+    }
+
+    private mutating func enter(_ tablet: TabletDescriptor, after old: Entry?) {
+        var entry = Entry(keyspace: tablet.keyspace, generation: tablet.generation)
+        // After a split or a merge, the old size would count some keys twice.
+        if let old, old.generation == entry.generation, old.keyspace == entry.keyspace {
+            entry = old
         }
+        entries[tablet.id] = entry
+        accounts[tablet.keyspace]?.bytes += entry.bytes
+    }
+
+    private mutating func removeEntry(of tablet: TabletID) -> Entry? {
+        guard let old = entries.removeValue(forKey: tablet) else { return nil }
+        accounts[old.keyspace]?.bytes -= old.bytes
+        return old
     }
 
     /// Returns this node's time between two requests of a keyspace; nil without a rate.

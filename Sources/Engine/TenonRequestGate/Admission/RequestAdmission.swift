@@ -111,6 +111,19 @@ package final class RequestAdmission {
     /// Takes up the quotas of a new copy of the directory.
     package func adopt(_ directory: Directory, now: Instant) {
         quotas.adopt(directory)
+        adoptQueues(of: directory, now: now)
+    }
+
+    /// Does the same for a directory that differs from the last one only in keyspaces, and in these
+    /// tablets.
+    package func follow(
+        changed: [TabletDescriptor], removed: [TabletID], in directory: Directory, now: Instant
+    ) {
+        quotas.follow(changed: changed, removed: removed, in: directory)
+        adoptQueues(of: directory, now: now)
+    }
+
+    private func adoptQueues(of directory: Directory, now: Instant) {
         let keyspaces = directory.keyspaces.map {
             (id: $0.id, weight: Int($0.quota.weight), interval: quotas.interval(of: $0.id))
         }

@@ -4,13 +4,19 @@ internal import TenonCore
 
 /// Growing memory for the memtable, addressed by 32-bit offsets.
 ///
-/// No other type of the memtable owns raw memory. The arena grows with `realloc`, which remaps the
-/// pages of large blocks instead of copying them. Offsets stay valid, but pointers do not.
+/// No other type of the memtable owns raw memory. When the arena grows, offsets stay valid, but
+/// pointers do not. `realloc` copies up to 32 MiB, which would stall a turn (Rule S9). So a large
+/// arena reserves addresses, and grows in place.
 ///
 /// - Invariant: Every access lies inside the first `count` bytes. Each call checks this.
 @safe struct Arena: ~Copyable {
+    /// The capacities at which the arena lies in reserved addresses.
+    private static let reservedCapacities = 1 << 20...256 << 20
+
     private var base: UnsafeMutableRawPointer
     private var capacity: Int
+    /// Whether the memory is a part of reserved addresses, and not from `malloc`.
+    private var isReserved = false
     /// Bytes in use.
     private(set) var count = 0
 
@@ -20,7 +26,39 @@ internal import TenonCore
         unsafe base = Arena.reallocated(nil, to: capacity)
     }
 
-    deinit { unsafe free(base) }
+    deinit { unsafe Arena.release(base, isReserved: isReserved) }
+
+    private static func release(_ memory: UnsafeMutableRawPointer, isReserved: Bool) {
+        guard isReserved else { return unsafe free(memory) }
+        unsafe munmap(memory, reservedCapacities.upperBound)
+    }
+
+    /// Returns addresses that take no memory yet; nil if the process may have no more.
+    private static func reserve() -> UnsafeMutableRawPointer? {
+        let bytes = reservedCapacities.upperBound
+        let memory = unsafe mmap(nil, bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
+        return unsafe Int(bitPattern: memory) == -1 ? nil : memory
+    }
+
+    @inline(never)
+    private mutating func grow(to bytes: Int) {
+        capacity = bytes
+        let fits = Arena.reservedCapacities.contains(bytes)
+        let reserved = unsafe fits ? isReserved ? base : Arena.reserve() : nil
+        guard unsafe reserved != nil || isReserved else {
+            return unsafe base = Arena.reallocated(base, to: bytes)
+        }
+        if let reserved = unsafe reserved {
+            let result = unsafe mprotect(reserved, bytes, PROT_READ | PROT_WRITE)
+            precondition(result == 0, "no memory for an arena of \(bytes) B")
+        }
+        let memory = unsafe reserved ?? Arena.reallocated(nil, to: bytes)
+        guard unsafe memory != base else { return }
+        unsafe memory.copyMemory(from: base, byteCount: count)
+        unsafe Arena.release(base, isReserved: isReserved)
+        unsafe base = memory
+        isReserved = fits
+    }
 
     private static func reallocated(
         _ old: UnsafeMutableRawPointer?, to capacity: Int
@@ -38,10 +76,7 @@ internal import TenonCore
         let offset = count
         let end = offset + size
         precondition(size >= 0 && end <= Int(UInt32.max), "an arena of \(end) B: over 4 GiB")
-        if end > capacity {
-            capacity = max(end, capacity * 2)
-            unsafe base = Arena.reallocated(base, to: capacity)
-        }
+        if end > capacity { grow(to: max(end, capacity * 2)) }
         unsafe memset(base + offset, 0, size)
         count = end
         return offset

@@ -95,12 +95,14 @@ extension Store {
         return Levels(tables)
     }
 
-    /// Removes the files of interrupted jobs: tables that the manifest does not name.
+    /// Removes the files of interrupted jobs: tables that the manifest does not name, and a
+    /// ``ScratchFile``.
     private static func removeLeftovers(
         _ names: [String], _ manifest: Manifest, _ folder: StoreFolder
     ) throws(StoreError) {
         let known = Set(manifest.tables.map(\.number.fileName))
-        for name in names where name.hasSuffix(TableNumber.fileSuffix) && !known.contains(name) {
+        let tables = names.filter { $0.hasSuffix(TableNumber.fileSuffix) && !known.contains($0) }
+        for name in tables + names.filter({ $0 == ScratchFile.name }) {
             try folder.unreferenced { fileSystem throws(FileError) in
                 try fileSystem.remove(folder.path(of: name))
             }

@@ -108,6 +108,7 @@ package struct Scenario: Sendable {
             }
             if let count = setting[.sharedFrom] { configuration.sharedHeartbeatsFrom = count }
             if let count = setting[.compactionTurns] { configuration.compactionTurns = count }
+            if setting[.tinyTurns] != nil { configuration.turnBounds = .tiny }
             if let percent = setting[.archivePercent] {
                 configuration.archivePercent = min(max(0, percent), 100_000)
             }

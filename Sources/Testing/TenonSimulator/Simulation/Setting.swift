@@ -75,6 +75,8 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case archivePercent = "archive-percent"
     /// The number of compactions that a node runs at a time.
     case compactionTurns = "compaction-turns"
+    /// 1 divides long work into the smallest slices; see `TurnBounds`.
+    case tinyTurns = "tiny-turns"
     /// The length of the load and of the faults, in seconds.
     case spanSeconds = "span-s"
     /// The threads of each lane. With more than one, the nodes also have workers.
