@@ -2,12 +2,13 @@ import NIOCore
 import NIOHTTP1
 import NIOPosix
 import TenonCore
+import TenonTestTraits
 import Testing
 
 @testable import TenonBackup
 
 /// libcurl against a server on loopback. `Tests/HTTP/test_s3.py` covers the certificates.
-@Suite struct WebClientTests {
+@Suite(.waits) struct WebClientTests {
     private static let done = "HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n"
     private let get = WebRequest(method: "GET", path: "/a")
 
