@@ -1,13 +1,16 @@
 import TenonCore
 import TenonDispatch
+import TenonKV
 import TenonLog
 import TenonNodeSettings
+import TenonRaft
 import TenonStore
 import TenonWaiting
 import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 @testable import TenonRequestGate
 @testable import TenonSimulator
 
@@ -40,8 +43,8 @@ import Testing
             loop.submit(together: calls) { [weak self] in self?.ends[$0] = $1 }
         }
 
-        /// Runs writes to the first tablet, and returns their outcomes.
-        func outcomes(of writes: [Operation]) -> [Outcome?] {
+        /// Starts writes to the first tablet.
+        func start(writes: [Operation]) {
             let calls = writes.map {
                 Call(
                     work: .write($0), route: .key(keyspace: "default", "!"),
@@ -49,6 +52,11 @@ import Testing
             }
             ends = calls.map { _ in nil }
             loop.submit(together: calls) { [weak self] in self?.ends[$0] = $1 }
+        }
+
+        /// Runs writes to the first tablet, and returns their outcomes.
+        func outcomes(of writes: [Operation]) -> [Outcome?] {
+            start(writes: writes)
             _ = finish()
             return ends.map {
                 if case .success(.outcome(let outcome, _))? = $0 { outcome } else { nil }
@@ -238,6 +246,65 @@ import Testing
         #expect(client.ends.map { $0 != nil } == [true, false, true])
         #expect(client.finish()[1]?.bytes == "v")
         expectNothingWaits(in: cluster)
+    }
+
+    /// Returns the part of tablet 2 in a transaction with the tablet `other`.
+    private func prepare(_ step: Operation, with other: UInt64 = 3) -> Operation {
+        let tablets = [2, other].map { Participant(tablet: TabletID($0), generation: .first) }
+        let part = Transaction(conditions: [], then: [step])
+        return .step(
+            .prepare(Prepare(age: Timestamp(1), participants: tablets, part: part, places: [0])))
+    }
+
+    @Test func `prepares and free writes share an answer beside open transactions`() throws {
+        let cluster = try formed()
+        let client = Client(cluster)
+        let debit = prepare(.add(Addition(key: "!a", amount: -1).shared))
+        let put = transaction(.put(key: "!b", value: "v", condition: .none))
+        for round in 1...2 {
+            let before = client.loop.batchedAnswers
+            let votes = client.outcomes(of: [debit, put, debit]).map {
+                if case .voted(let vote)? = $0 { vote.decision.succeeded } else { false }
+            }
+            #expect(votes == [true, false, true] && client.loop.batchedAnswers == before + 3)
+            let tablet = try #require(cluster.host(1).node?.tablets.peek(TabletID(2)))
+            #expect(tablet.machine.transactionCounts.open == 2 * round)
+        }
+        expectNothingWaits(in: cluster)
+    }
+
+    @Test func `a prepare waits for an earlier one of its batch, and delays no other`() throws {
+        let cluster = try formed()
+        let client = Client(cluster)
+        let prepares = ["!a", "!a", "!b"].map { prepare(.delete(key: $0, condition: .none)) }
+        let tablet = try #require(cluster.host(1).node?.tablets.peek(TabletID(2)))
+        client.start(writes: prepares)
+        try #require(cluster.run(within: .seconds(1)) { !tablet.transactions.queue.isEmpty })
+        // The waiting prepare has taken no space in the log.
+        #expect(!tablet.machine.hasOpenTransactions)
+        cluster.run(for: .milliseconds(20))
+        #expect(client.ends.map { $0 != nil } == [true, false, true])
+        #expect(tablet.machine.transactionCounts.open == 2)
+    }
+
+    @Test func `a prepare for an unknown tablet is refused alone`() throws {
+        let cluster = try formed()
+        let client = Client(cluster)
+        client.start(writes: [prepare(.get(key: "!a")), prepare(.get(key: "!b"), with: 99)])
+        cluster.run(for: .milliseconds(20))
+        #expect(client.ends.map { $0 != nil } == [true, false])
+    }
+
+    @Test func `a split sees the prepares of a batch before they are applied`() throws {
+        let cluster = try formed()
+        let client = Client(cluster)
+        let tablet = try #require(cluster.host(1).node?.tablets.peek(TabletID(2)))
+        client.start(writes: ["!a", "!b"].map { prepare(.delete(key: $0, condition: .none)) })
+        let isProposed = cluster.run(within: .seconds(1), every: .microseconds(20)) {
+            tablet.raft.lastPosition.index > tablet.raft.commit
+        }
+        try #require(isProposed && !tablet.machine.hasOpenTransactions)
+        #expect(!tablet.isFreeOfTransactions())
     }
 
     @Test func `a rate counts each key`() throws {

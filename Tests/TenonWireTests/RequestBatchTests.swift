@@ -59,6 +59,23 @@ import Testing
         }
     }
 
+    @Test func `only a batch of transactions carries prepares`() throws {
+        let part = Transaction(conditions: [], then: [.get(key: "k")])
+        let tablets = [2, 3].map { Participant(tablet: TabletID($0), generation: .first) }
+        let prepare = Prepare(age: Timestamp(1), participants: tablets, part: part, places: [0])
+        let commands = [Operation.transaction(part), .step(.prepare(prepare))].map {
+            Bytes(Command(operation: $0).encoded())
+        }
+        let batch = try RequestBatch(from: frame(.transactions, commands).body)
+        #expect(batch.hasPrepares && batch.body[0..<2] == [2, 3])
+        #expect(batch.members.map { batch.body[$0.payload] } == commands)
+        #expect(
+            try !RequestBatch(from: frame(.transactions, [commands[0], commands[0]]).body)
+                .hasPrepares)
+        let puts = try frame(.puts, [commands[1], commands[1]])
+        #expect(throws: DecodingError.self) { try RequestBatch(from: puts.body) }
+    }
+
     @Test func `transactions are answered with their outcomes`() throws {
         let numbers = [2, 50, 7].flatMap { [$0] + [UInt8](repeating: 0, count: 7) }
         let outcome: [UInt8] = [4, 48, 0, 0, 0, 0, 0, 0, 0, 1, 1, 0, 0, 0, 1]

@@ -3,8 +3,8 @@ package import TenonCore
 /// The answers to those requests of a ``RequestBatch`` that have succeeded together.
 ///
 /// Layout: kind 1 · tablet 8 · version 8 · for each answer: id 8, followed by the value of a get or
-/// the ``Outcome`` of a transaction. All gets were read at the version. The writes were applied at
-/// consecutive versions from it on.
+/// the ``Outcome`` of a transaction or a prepare. All gets were read at the version. The writes were
+/// applied at consecutive versions from it on.
 package struct AnswerBatch: Sendable {
     private let kind: RequestBatch.Kind
     private var point: ReadPoint

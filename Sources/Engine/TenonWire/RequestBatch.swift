@@ -13,15 +13,17 @@ package struct RequestBatch: Sendable {
         case puts = 1
         /// Each payload is a key, whose newest value is read.
         case gets = 2
-        /// Each payload is the ``Command`` of a transaction without a signature.
+        /// Each payload is the ``Command`` of a transaction or a prepare without a signature.
         case transactions = 3
 
-        /// The kind of all commands; nil for gets.
-        var command: CommandKind? {
+        /// Whether a payload may begin with this kind of command.
+        fileprivate func carries(_ command: UInt8) -> Bool {
             switch self {
-            case .puts: .put
-            case .gets: nil
-            case .transactions: .transaction
+            case .puts: command == CommandKind.put.rawValue
+            case .gets: false
+            case .transactions:
+                command == CommandKind.transaction.rawValue
+                    || command == CommandKind.prepare.rawValue
             }
         }
 
@@ -74,7 +76,7 @@ package struct RequestBatch: Sendable {
             // The server checks the signatures of single requests only.
             guard
                 kind == .gets
-                    || length >= 2 && body[start] == kind.command?.rawValue
+                    || length >= 2 && kind.carries(body[start])
                         && !Command.hasTaggedFields(body, at: start)
             else { throw .malformed("a batch of \(kind) with another or a signed command") }
             members.append(
@@ -82,6 +84,12 @@ package struct RequestBatch: Sendable {
         }
         try reader.finish()
         (self.kind, self.members, self.body) = (kind, members, body)
+    }
+
+    /// Whether a request is a part of a transaction over tablets.
+    package var hasPrepares: Bool {
+        kind == .transactions
+            && members.contains { body[$0.payload.lowerBound] == CommandKind.prepare.rawValue }
     }
 
     /// Returns the single request for which a member stands.

@@ -78,6 +78,11 @@ package struct Call: Sendable {
             (answers, isWrite, kind, mayBeStale) = (.outcome, true, .txn, false)
             byteCount = steps.byteCount
             batchKind = batch(.transactions, bytes: byteCount)
+        case .write(.step(.prepare(let prepare))):
+            (answers, isWrite, kind, mayBeStale) = (.outcome, true, .txn, false)
+            byteCount = prepare.part.byteCount
+            let listBytes = 16 * prepare.participants.count + 2 * prepare.places.count
+            batchKind = batch(.transactions, bytes: byteCount + listBytes)
         default:
             (answers, isWrite, batchKind) = (work.answers, work.isWrite, nil)
             (kind, byteCount, mayBeStale) = (work.kind, work.byteCount, work.mayBeStale)

@@ -60,6 +60,10 @@ struct WholeBatch: Arrival {
             // The audit log records each range deletion.
             try require(!checked.deletesRange || isPlanted(.batchHidesRangeDeletion))
             try require(!checked.keepsLifetime || tablet.adoptionRefusal(of: checked) == nil)
+            if !checked.participants.isEmpty {
+                try require(
+                    requests.participantRefusal(of: checked.participants, on: tablet) == nil)
+            }
             reads.append(checked.keysRead)
             if isPlanted(.batchChecksFirstPut) { return }
         }
@@ -69,7 +73,7 @@ struct WholeBatch: Arrival {
         try require(requests.space.isAmple(for: batch.members.payloadBytes, on: tablet))
     }
 
-    /// Only a prepare has participants.
+    /// The check of the commands has included their participants.
     func checkParticipants(beside tablet: Tablet, _ requests: ClientRequests) {}
 
     func checkQuotas(of tablet: Tablet, _ requests: ClientRequests) throws(Stop) {

@@ -50,8 +50,11 @@ extension Tablet {
         var writer = AnswerBatch.begin(
             .transactions, of: id, at: first, capacity: 32 * members.count)
         for (member, outcome) in zip(members, outcomes) {
-            guard case .transaction = outcome, outcome.valueBytes <= Tablet.batchResultBytesMax
-            else { return nil }
+            switch outcome {
+            case .transaction, .voted:
+                guard outcome.valueBytes <= Tablet.batchResultBytesMax else { return nil }
+            default: return nil
+            }
             writer.identifier(member.id)
             outcome.encode(to: &writer)
         }

@@ -33,6 +33,39 @@ extension Tablet {
             || !transactions.pauses.isEmpty
     }
 
+    /// Notes the arrival of a write that may meet locks, and returns it with the locks that it needs.
+    func noteArrival(of write: ArrivingWrite) -> LockedWrite {
+        var locked = LockedWrite(write)
+        if locked.request.hasAppends, !isPlanted(.appendPassesEarlierOne) {
+            locked.earlierAppends = machine.locks.appenders(beside: locked.request)
+        }
+        if locked.header != nil {
+            transactions.queue.noteLocker(write.waiter.principal, now: write.waiter.arrivedAt)
+            transactions.lead?.votes.note(partOf: locked.seniority.id, isRefused: false)
+        }
+        return locked
+    }
+
+    /// Whether a new write must wait for a lock, or behind another write.
+    func mustWait(_ locked: LockedWrite) -> Bool {
+        transactions.queue.isClaimed(locked.request) || obstacle(to: locked) != nil
+    }
+
+    /// Returns the number of writes of a batch before the first one that cannot go on at once. The
+    /// prepares among them claim their keys.
+    func passLocks(_ batch: RequestBatch, for waiter: RequestWaiter) -> Int {
+        guard mayMeetLocks || batch.hasPrepares else { return batch.members.count }
+        for (place, member) in batch.members.enumerated() {
+            let write = ArrivingWrite(
+                command: batch.body[member.payload], keys: [], waiter: waiter,
+                deadline: waiter.arrivedAt + member.timeout)
+            let locked = noteArrival(of: write)
+            guard silentParticipant(of: locked) == nil, !mustWait(locked) else { return place }
+            if locked.header != nil { transactions.proposed.add(locked.request) }
+        }
+        return batch.members.count
+    }
+
     /// Accepts a write whose keys are free. A prepare claims them until its entry is applied.
     func proceed(_ locked: LockedWrite, into output: inout TabletOutput) {
         awaitSpace(locked.write, into: &output)

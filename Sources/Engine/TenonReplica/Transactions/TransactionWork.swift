@@ -41,9 +41,8 @@ struct SplitPause {
     /// The last entry with a prepare that this replica has proposed.
     private var lastPrepare = LogPosition.zero
 
-    mutating func drafted(_ command: Bytes) {
-        if Command.isPrepare(command) { isPrepareDrafted = true }
-    }
+    /// Notes that the next entry has a prepare.
+    mutating func draftedPrepare() { isPrepareDrafted = true }
 
     /// Notes that the drafted commands are the entry at `position`.
     mutating func proposed(at position: LogPosition) {

@@ -66,21 +66,13 @@ extension Tablet {
         guard mayMeetLocks || Command.isPrepare(write.command) else {
             return awaitSpace(write, into: &output)
         }
-        var locked = LockedWrite(write)
-        if locked.request.hasAppends, !isPlanted(.appendPassesEarlierOne) {
-            locked.earlierAppends = machine.locks.appenders(beside: locked.request)
-        }
-        if locked.header != nil {
-            transactions.queue.noteLocker(write.waiter.principal, now: write.waiter.arrivedAt)
-            transactions.lead?.votes.note(partOf: locked.seniority.id, isRefused: false)
-        }
+        let locked = noteArrival(of: write)
         if let silent = silentParticipant(of: locked) {
             let text = "tablet \(silent) does not answer, and the transaction needs its vote"
             let refusal = Refusal(.locked, text, retryAfterMilliseconds: 200)
             return answer(write.waiter, .refusal(refusal), into: &output)
         }
-        guard transactions.queue.isClaimed(locked.request) || obstacle(to: locked) != nil
-        else { return proceed(locked, into: &output) }
+        guard mustWait(locked) else { return proceed(locked, into: &output) }
         wait(locked, into: &output)
     }
 
@@ -147,38 +139,55 @@ extension Tablet {
             return answer(waiter, .refusal(Tablet.overloaded), into: &output)
         }
         pending.draft.append(command, for: waiter, checkedFor: generation)
-        transactions.splitPause.drafted(command)
+        if Command.isPrepare(command) { transactions.splitPause.draftedPrepare() }
         if let reads { pending.draft.append(reads) }
     }
 
     // MARK: Batches
 
-    /// Whether a write would wait neither for the links, nor for a lock, nor for the store.
+    /// Whether a write would wait neither for the links nor for the store.
     package var takesWritesAtOnce: Bool {
-        !isWitness && pending.gate.isOpen && !mayMeetLocks && pending.held.isEmpty && mayWrite
+        !isWitness && pending.gate.isOpen && pending.held.isEmpty && mayWrite
     }
 
     /// Adds the writes of a batch to the next entry. ``makeRoom(for:reading:)`` has accepted them.
     ///
-    /// If one of them needs the disk, they continue one by one, so that the others do not wait.
+    /// If one of them waits for a lock or the disk, they continue one by one, so that the others do
+    /// not wait.
     package func submit(
         _ batch: RequestBatch, reading reads: BatchReads, for waiter: RequestWaiter, now: Instant
     ) {
         let bytes = batch.members.payloadBytes
         let hasPassed = pending.gate.admits(bytes, of: waiter.client.id, now: now)
         precondition(hasPassed, "\(bytes) B of writes pass the closed gate of tablet \(id)")
-        store.noteWrite(bytes: bytes)
-        let found = reads.isEmpty ? nil : reads.findInMemory(of: machine)
-        guard reads.isEmpty || found != nil else {
-            for (member, keys) in zip(batch.members, reads.byCommand) {
-                awaitBlocks(
-                    batch.body[member.payload], reading: keys, for: waiter.single(member),
-                    into: &requestOutput)
-            }
-            return
+        let freeCount = passLocks(batch, for: waiter)
+        let areFree = freeCount == batch.members.count
+        let found = reads.isEmpty || !areFree ? nil : reads.findInMemory(of: machine)
+        guard areFree, reads.isEmpty || found != nil else {
+            return divide(batch, reading: reads, freeCount: freeCount, for: waiter, now: now)
         }
+        store.noteWrite(bytes: bytes)
         pending.draft.append(batch, for: waiter, checkedFor: generation)
+        if batch.hasPrepares { transactions.splitPause.draftedPrepare() }
         if let found { pending.draft.append(found) }
+    }
+
+    /// Passes the writes of a batch on one by one. The first `freeCount` have passed the locks.
+    private func divide(
+        _ batch: RequestBatch, reading reads: BatchReads, freeCount: Int, for waiter: RequestWaiter,
+        now: Instant
+    ) {
+        for (place, keys) in reads.byCommand.enumerated() {
+            let member = batch.members[place]
+            let write = ArrivingWrite(
+                command: batch.body[member.payload], keys: keys, waiter: waiter.single(member),
+                deadline: now + member.timeout)
+            if place < freeCount {
+                awaitBlocks(write, into: &requestOutput)
+            } else {
+                awaitLocks(write, into: &requestOutput)
+            }
+        }
     }
 
     /// Closes the next entry if a batch does not fit into it. Returns whether the batch fits now.

@@ -6,7 +6,7 @@ extension SimulatedCluster {
     /// connection ends after the timeout of the header.
     ///
     /// - Parameters:
-    ///   - bodies: only gets, only puts, or only transactions.
+    ///   - bodies: only gets, only puts, or only transactions and prepares.
     ///   - receive: gets the place of a request in the batch, and its answer.
     func send(
         batch bodies: [RequestBody], _ header: RequestHeader, to process: SimulatedProcess,
