@@ -315,7 +315,9 @@ actor ModelCluster: BackupSource {
         }
         do {
             // Clients write and tablets split between any two pages.
-            if request.subject != .present, random.below(8) == 0 { try write(1) }
+            if ![.present, .middle].contains(request.subject), random.below(8) == 0 {
+                try write(1)
+            }
             return try page(request, of: id)
         } catch {
             throw error as? TenonError ?? TenonError(.invalid, .notApplied, "\(error)")

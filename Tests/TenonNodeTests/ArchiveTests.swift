@@ -1,5 +1,6 @@
 import TenonCore
 import TenonNodeLoop
+import TenonPeerWire
 import TenonRaft
 import TenonStore
 import TenonTestTraits
@@ -105,11 +106,16 @@ import Testing
             cluster.host(absent).node?.host.snapshots.incoming.transfers.first?.written ?? 0 > 0
         }
         try #require(hasBegun)
+        let incoming = try #require(cluster.host(absent).node?.host.snapshots.incoming)
+        let transfer = incoming.transfers.first?.key.transfer
         cluster.isolate(absent, isBreaking: true)
         try stage.write(0..<150)
         cluster.heal()
         try #require(cluster.awaitEqualReplicas(within: .seconds(30)))
-        guard cluster.host(absent).node?.loop.counters.snapshotsInstalled == 1 else {
+        let reports = incoming.reports.messages(to: cluster.host(stage.leader).nodeID)
+        guard cluster.host(absent).node?.loop.counters.snapshotsInstalled == 1,
+            reports.contains(where: { $0.transfer == transfer && $0.state == .installed })
+        else {
             throw BrokenPromise(promise: "one snapshot suffices")
         }
     }

@@ -14,6 +14,15 @@ import Testing
 @testable import TenonReplica
 @testable import TenonReplicaHost
 
+@Suite struct ScrubRateTests {
+    @Test func `tablets share the scrubber's rate by their sizes`() {
+        let scrub = ScrubState(bytesPerSecond: 1_024)
+        #expect(scrub.rate(for: 0, of: 0, nodeRate: 4_096) == 1_024)
+        #expect(scrub.rate(for: 28 << 30, of: 28 << 30, nodeRate: 4_096) == 4_096 * 29 / 32)
+        #expect(scrub.rate(for: 0, of: 28 << 30, nodeRate: 4_096) == 4_096 / 32)
+    }
+}
+
 /// Replicas whose logs lost entries, in a running cluster (Rule L7).
 @Suite("Repair of logs")
 struct RepairTests {

@@ -156,7 +156,7 @@ extension DirectoryState {
 
     private func checkSplitBound(_ keyspace: Directory.Keyspace) throws(Refusal) {
         guard Directory.Keyspace.isSplitBound(keyspace.splitAboveBytes) else {
-            throw invalid("--split-above: give a size from 16KiB to 1PiB, or never")
+            throw invalid("--split-above: give a size from 16KiB to 1PiB, auto, or never")
         }
     }
 

@@ -148,7 +148,7 @@ package struct NodeConfiguration: Sendable {
     /// memory for writes shrink.
     package var replicaMemoryBytes = 128 << 20
     /// Bytes of tables that the scrubber reads per second; 0 disables the scrubber. All tablets on
-    /// the node share this rate equally. A higher rate finds damage sooner, and a lower rate leaves
+    /// the node share this rate by size. A higher rate finds damage sooner, and a lower rate leaves
     /// the disk to other work.
     package var scrubBytesPerSecond = 4 << 20
     /// The pause between two passes of the scrubber over the tables of a tablet.

@@ -175,11 +175,18 @@ extension Node {
         case .archiveRead(let node):
             host.snapshots.catchUps.jobFinished(for: node, outcome, now: now)
         case .slicesEnded(let folder, let id): host.folders.removeInBulkLane(folder, of: id)
-        case .cleanUp, .deleteFolder:
-            if case .fileFailure(let error) = outcome {
-                loop.notice(.warning, .fileFailed, "\(error)")
-            }
+        case .cleanUp: warn(ofFailureIn: outcome)
+        case .deleteFolder(let folder, let id):
+            if !warn(ofFailureIn: outcome) { host.snapshots.noteDeleted(folder, of: id) }
         }
+    }
+
+    /// Logs a warning if a job has failed to change files. Returns whether it has.
+    @discardableResult
+    private func warn(ofFailureIn outcome: JobOutcome) -> Bool {
+        guard case .fileFailure(let error) = outcome else { return false }
+        loop.notice(.warning, .fileFailed, "\(error)")
+        return true
     }
 
     /// - Parameter isRecorded: whether a split has made the replica.

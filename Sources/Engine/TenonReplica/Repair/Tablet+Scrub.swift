@@ -12,7 +12,7 @@ struct ScrubState {
     /// The number of the newest table at the start of this pass, which ends after this table.
     /// Otherwise, a pass would never end while new tables are written.
     var passEnd: UInt64 = 0
-    /// Bytes per second that the scrubber reads of this tablet: its part of the node's rate.
+    /// An equal part of the node's rate, in bytes per second.
     var bytesPerSecond: Int
     /// Whether a job is reading a slice.
     var isReading = false
@@ -21,6 +21,14 @@ struct ScrubState {
     /// The earliest time for the next slice. The delay keeps the scrubber within its rate.
     var nextSliceAt = Instant.zero
     var bytesRead: UInt64 = 0
+
+    /// Returns the bytes per second for a tablet of `bytes`, on a node with the rate `nodeRate` and
+    /// `nodeBytes` of tables. Each tablet has one share, and one more for each GiB.
+    func rate(for bytes: Int, of nodeBytes: Int, nodeRate: Int) -> Int {
+        let shares = max(1, nodeRate / bytesPerSecond) << 10
+        let (own, all) = (bytes >> 20, max(bytes, nodeBytes) >> 20)
+        return max(1, bytesPerSecond * (1_024 + own) / 1_024 * shares / (shares + all))
+    }
 }
 
 /// The scrubber slowly reads each table from end to end, in regular passes.
@@ -58,10 +66,12 @@ extension Tablet {
             return scrub.nextPassAt = now + configuration.scrubInterval
         }
         scrub.isReading = true
+        let rate = scrub.rate(
+            for: store.diskBytes, of: store.space.storedBytes,
+            nodeRate: configuration.scrubBytesPerSecond)
         let bytes = max(
-            Tablet.scrubSliceBytesMin,
-            scrub.bytesPerSecond * TurnSchedule.upkeepInterval.wholeMilliseconds / 1_000)
-        scrub.nextSliceAt = now + .milliseconds(bytes * 1_000 / scrub.bytesPerSecond)
+            Tablet.scrubSliceBytesMin, rate * TurnSchedule.upkeepInterval.wholeMilliseconds / 1_000)
+        scrub.nextSliceAt = now + .milliseconds(bytes * 1_000 / rate)
         output.jobs.append(
             (
                 .scrubSlice, .bulk,

@@ -41,6 +41,8 @@ package final class LogArchive {
     /// The nodes that are silent, or may still be catching up. A follower cannot see their logs,
     /// so it allows as much time for that as the silence took.
     private var absences: [NodeID: (since: Instant, lastSilent: Instant)] = [:]
+    /// The receiver of each tablet's newest snapshot, and the last entry of this snapshot.
+    private var receivers: [TabletID: (follower: ReplicaID, index: LogIndex)] = [:]
     private var nextReview = Instant.zero
 
     init(
@@ -81,6 +83,12 @@ package final class LogArchive {
             if last != trimmed.previous.index { forget(tablet.id) }
         }
         let added = ArchivedRun.bytes(of: trimmed.entries, isEncrypted: false)
+        // A dead voter must not take the space that its replacement needs.
+        if (shelves[tablet.id]?.bytes ?? 0) + added > bytesMax(of: tablet),
+            let (follower, index) = receivers[tablet.id]
+        {
+            release(through: max(index, tablet.status.lag(of: follower)?.match ?? index), tablet.id)
+        }
         // The added entries take no further memory, because the log has just given them up.
         guard (shelves[tablet.id]?.bytes ?? 0) + added <= bytesMax(of: tablet),
             hasSpace(for: added), files.waitingBytes <= waitingBytesMax
@@ -105,15 +113,26 @@ package final class LogArchive {
     func keep(after index: LogIndex, of tablet: Tablet, for follower: ReplicaID) {
         guard !isPlanted(.archiveIgnoresSnapshot) else { return }
         tablet.perform(.snapshot(.began(to: follower, at: index)))
+        receivers[tablet.id] = (follower, index)
         if shelves[tablet.id]?.runs.isEmpty == true { forget(tablet.id) }
         shelves[tablet.id]?.failed.removeAll { $0 == follower }
     }
 
+    /// The size of the entries that the memory for writes should keep for a snapshot at most.
+    private var heldBytesMax: Int { loop.configuration.writeMemoryBytesMax / 4 }
+
     /// Whether the archive can keep more entries of a tablet than the memory for writes should.
     func relievesLog(of tablet: Tablet) -> Bool {
-        let least = loop.configuration.writeMemoryBytesMax / 4
-        return bytesMax(of: tablet) >= least && hasSpace(for: least)
+        bytesMax(of: tablet) >= heldBytesMax && hasSpace(for: heldBytesMax)
             && shelves[tablet.id]?.runs.isEmpty != true
+    }
+
+    /// Whether the entries are gone with which a follower must continue after the snapshot of a
+    /// large tablet.
+    func hasLost(entriesAfter index: LogIndex, of tablet: Tablet, for follower: ReplicaID) -> Bool {
+        bytesMax(of: tablet) >= heldBytesMax && tablet.status.trimmedIndex > index
+            && tablet.status.lag(of: follower).map { $0.match < index } == true
+            && !continues(tablet, after: index, for: follower)
     }
 
     /// Returns the last entry that this replica need not archive.
@@ -164,6 +183,7 @@ package final class LogArchive {
         guard now >= nextReview else { return }
         nextReview = now + .seconds(1)
         files.repeatRemovals()
+        receivers = receivers.filter { tablets.peek($0.key)?.isLeader == true }
         for id in shelves.keys.sorted() {
             guard let tablet = tablets.peek(id) else { continue }
             let had = entriesThatVotersHave(in: tablet)
@@ -171,13 +191,17 @@ package final class LogArchive {
                 forget(id)
                 continue
             }
-            while let run = shelves[id]?.runs.first, run.last <= had {
-                _ = shelves[id]?.runs.removeFirst()
-                shelves[id]?.bytes -= run.bytes
-                files.release(run)
-            }
+            release(through: had, id)
         }
         startJob()
+    }
+
+    private func release(through index: LogIndex, _ tablet: TabletID) {
+        while let run = shelves[tablet]?.runs.first, run.last <= index {
+            _ = shelves[tablet]?.runs.removeFirst()
+            shelves[tablet]?.bytes -= run.bytes
+            files.release(run)
+        }
     }
 
     private func noteAbsences(now: Instant) {

@@ -27,12 +27,17 @@ package final class ReplicaFolders {
     }
 
     /// Deletes a folder to which no job of the urgent lane writes.
-    package func removeInBulkLane(_ path: String, of tablet: TabletID) {
+    ///
+    /// - Parameter parent: the folder to sync, if a power cut must not bring the files back.
+    package func removeInBulkLane(
+        _ path: String, of tablet: TabletID, syncing parent: String? = nil
+    ) {
         let fileSystem = loop.fileSystem
         loop.start(
             .deleteFolder(path, of: tablet), lane: .bulk,
             perform: BackgroundJob.changingFiles { () throws(FileError) in
                 try fileSystem.removeTree(path)
+                if let parent { try fileSystem.syncDirectory(parent) }
             })
     }
 

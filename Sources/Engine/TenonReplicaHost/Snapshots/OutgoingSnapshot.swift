@@ -203,6 +203,8 @@ struct OutgoingSnapshot {
         phase = .over
         isLoading = false
     }
+    /// Whether a chunk is still to be loaded.
+    var hasChunksLeft: Bool { next != nil }
     /// Whether a job still reads from the checkpoint.
     var isBusy: Bool { isLoading }
     /// An upper bound for the bytes of the unacknowledged chunks.

@@ -141,7 +141,7 @@ package final class OutgoingSnapshots {
         }
         for transfer in transfers {
             guard let index = transfer.index, let tablet = tablets.peek(transfer.key.tablet),
-                !archive.relievesLog(of: tablet)
+                tablet.membership.isWitness(transfer.follower) || !archive.relievesLog(of: tablet)
             else { continue }
             tablet.perform(.snapshot(.holdLog(after: index)))
             heldTablets.append(tablet.id)
@@ -173,7 +173,13 @@ package final class OutgoingSnapshots {
             transfer.isLate(now: now) || transfer.line == .cut && peers.isGone(key.peer) != false
         // A removed replica may never answer, and its transfer would keep the room of another.
         let isNeedless = !tablet.membership.contains(transfer.follower)
-        if !tablet.isLeader || tablet.problem != nil || isLate || isNeedless {
+        // The next transfer continues behind the received tables, unless they are installed.
+        let isOutdated =
+            transfer.hasChunksLeft
+            && transfer.index.map {
+                archive.hasLost(entriesAfter: $0, of: tablet, for: transfer.follower)
+            } == true
+        if !tablet.isLeader || tablet.problem != nil || isLate || isNeedless || isOutdated {
             return giveUp(key, tablet)
         }
         switch transfer.phase {

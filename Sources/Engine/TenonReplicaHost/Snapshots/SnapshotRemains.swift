@@ -6,11 +6,15 @@ final class SnapshotRemains {
     /// The longest wait for the next snapshot, which can queue behind those of other tablets.
     static let patience = TimeSpan.seconds(600)
     private static let interval = TimeSpan.seconds(1)
+    /// The time after which a removal that has not succeeded is repeated.
+    private static let removalTime = TimeSpan.seconds(30)
 
     private let tablets: TabletTable
     private let folders: ReplicaFolders
     /// The start of each wait, and the end of the replica's log at this time.
     private var waits: [TabletID: (since: Instant, index: LogIndex)] = [:]
+    /// The start of each removal.
+    private var removals: [TabletID: Instant] = [:]
     private var nextReview = Instant.zero
 
     init(_ tablets: TabletTable, _ folders: ReplicaFolders) {
@@ -23,7 +27,9 @@ final class SnapshotRemains {
         guard now >= nextReview else { return }
         nextReview = now + Self.interval
         let earlier = exchange(&waits, with: [:])
-        for tablet in tablets.all where tablet.status.hasSnapshotRemains {
+        removals = removals.filter { now < $1 + Self.removalTime }
+        for tablet in tablets.all
+        where tablet.status.hasSnapshotRemains && removals[tablet.id] == nil {
             if let index = tablet.status.indexBeforeSnapshot {
                 let wait = earlier[tablet.id] ?? (now, index)
                 if index <= wait.index, now < wait.since + Self.patience {
@@ -31,8 +37,19 @@ final class SnapshotRemains {
                     continue
                 }
             }
-            tablet.perform(.snapshot(.noteRemains(false)))
-            folders.removeInBulkLane(tablet.status.incomingDirectory, of: tablet.id)
+            removals[tablet.id] = now
+            folders.removeInBulkLane(
+                tablet.status.incomingDirectory, of: tablet.id,
+                syncing: tablet.status.storeDirectory)
         }
+    }
+
+    /// Notes that a folder is deleted. Until then, the review of keys waits for its files.
+    func noteDeleted(_ folder: String, of id: TabletID) {
+        guard let tablet = tablets.peek(id), folder == tablet.status.incomingDirectory else {
+            return
+        }
+        removals[id] = nil
+        tablet.perform(.snapshot(.noteRemains(false)))
     }
 }

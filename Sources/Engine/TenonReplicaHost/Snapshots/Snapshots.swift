@@ -124,6 +124,11 @@ package final class Snapshots {
         remains.removeNeedless(now: now)
     }
 
+    /// Notes that a job has deleted a folder of a tablet.
+    package func noteDeleted(_ folder: String, of tablet: TabletID) {
+        remains.noteDeleted(folder, of: tablet)
+    }
+
     private func notePressure(now: Instant) {
         let work = SnapshotPace.Work(
             events: Int(gate.meter.operations) + loop.log.status.syncs,
