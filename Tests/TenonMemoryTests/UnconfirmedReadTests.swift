@@ -66,6 +66,20 @@ import Testing
         }
     }
 
+    @Test func `a client that knows no leader confirms its reads`() async throws {
+        try await withRig { rig in
+            try rig.writeBehindLeader(["a": "new"])
+            rig.nodes.run(for: .seconds(1))
+            // The former leader names no successor, and the call ends before its next attempt.
+            _ = try? await rig.keys.get("a", timeout: .microseconds(1_500))
+            var seen: [String?] = []
+            try await rig.keys.transaction { tx in
+                seen.append(try await tx.getMany(["a", "b"])[0]?.text)
+            }
+            #expect(seen == ["new"])
+        }
+    }
+
     enum Ending: CaseIterable { case writes, returns, throwsOwnError, throwsLockLost }
 
     @Test(arguments: Ending.allCases)

@@ -10,6 +10,10 @@ extension Keyspace {
     /// would also pass the locks of transactions that are committed already.
     private static let unconfirmedAgeMax = Staleness.within(milliseconds: 5_000)
 
+    /// The longest wait for an unconfirmed read. A former leader that is cut off never learns the
+    /// end of a transaction, so a read of a locked key would wait there until its deadline.
+    private static let unconfirmedWaitMax = TimeSpan.seconds(1)
+
     /// This keyspace with unconfirmed reads. The caller must check each result by a commit.
     var unconfirmed: Keyspace {
         var keyspace = self
@@ -25,13 +29,14 @@ extension Keyspace {
         guard case .ask(let body) = work, let stale = body.accepting(Self.unconfirmedAgeMax) else {
             return nil
         }
-        var call = Call(work: .ask(stale), route: route, deadline: deadline, context: context)
-        call.mayBeStale = false
-        call.isRepeated = false
+        let start = now
+        let end = start + min(Self.unconfirmedWaitMax, deadline.since(start) / 2)
+        var call = Call(work: .ask(stale), route: route, deadline: end, context: context)
+        call.restrictToKnownLeader()
         do throws(TenonError) {
             return try await client.loop.perform(call).get()
         } catch {
-            guard error.kind == .unavailable, now < deadline else { throw error }
+            guard [.unavailable, .overloaded, .conflict].contains(error.kind) else { throw error }
             return nil
         }
     }

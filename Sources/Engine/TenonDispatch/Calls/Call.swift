@@ -34,7 +34,9 @@ package struct Call: Sendable {
     /// The time at which the caller stops waiting.
     let deadline: Instant
     /// Whether the call goes to the nearest replica (Rule S8). If not, it goes to the leader.
-    package var mayBeStale: Bool
+    private(set) var mayBeStale: Bool
+    /// Whether the call fails while no leader is known, because it cannot be a scout.
+    private(set) var needsKnownLeader = false
     private(set) var context: CallContext?
     /// The nodes that a stale read asks only if no other replica answers.
     package var avoided: [NodeID] = []
@@ -91,6 +93,14 @@ package struct Call: Sendable {
         self.work = work
         self.route = route
         self.deadline = deadline
+    }
+
+    /// Sends a stale read once to the known leader, instead of the nearest replica (Rule S18). It
+    /// cannot search for the leader, because a follower would answer it, too.
+    package mutating func restrictToKnownLeader() {
+        mayBeStale = false
+        needsKnownLeader = true
+        isRepeated = false
     }
 
     /// Releases the keys and values of a call that has ended.

@@ -284,6 +284,9 @@ extension Dispatch {
                 return .link(link, header(deadline, tablet: tabletIndex, now))
             }
         }
+        if pending[slot].call.needsKnownLeader {
+            return .failure(CallError(.unavailable, .notApplied, "no leader is known"))
+        }
         guard routes.takeScout(at: tabletIndex, now) else {
             return .leaderless(tablet: tabletIndex)
         }
