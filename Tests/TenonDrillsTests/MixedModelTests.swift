@@ -149,6 +149,11 @@ struct MixedModelTests {
         #expect(problems == ["a value has vanished"])
     }
 
+    @Test mutating func `a range deletion has one version`() {
+        history.deletions[0].versions = [at(50), at(51)]
+        #expect(problems == ["a range deletion is not atomic"])
+    }
+
     @Test mutating func `no value expires early`() {
         report(79, .delete(key: "t"))
         #expect(problems == ["a value expires early"])
@@ -175,6 +180,13 @@ struct MixedModelTests {
         history.resumedEvents = history.orderedEvents
         history.orderedEvents.swapAt(0, 1)
         #expect(problems == ["an ordered watch reports version \(at(10)) after \(at(20))"])
+    }
+
+    @Test mutating func `a watch reports a transaction in one event`() {
+        let (version, changes) = history.resumedEvents.removeFirst()
+        history.resumedEvents.insert(
+            contentsOf: [(version, [changes[0]]), (version, Array(changes[1...]))], at: 0)
+        #expect(problems == ["a watch shows a part of a write"])
     }
 
     @Test mutating func `a restore has the values and lifetimes of its version`() {

@@ -11,7 +11,7 @@ import TenonCore
 /// 2. Each change in the map must have a cause: one write, one range deletion, or a due lifetime.
 /// 3. Each read, the second watch and each restored copy must agree with the map.
 /// 4. No call may take effect before a change that was known when the call began.
-/// 5. No scan may show a part of a write.
+/// 5. No scan and no event of a watch may show a part of a write.
 struct MixedModel {
     /// The wrong answers, as sentences.
     private(set) var violations: [String] = []
@@ -34,6 +34,7 @@ struct MixedModel {
         for key in keys { checkCauses(of: key, unknown: unknown) }
         for read in history.reads { check(read) }
         checkInstants(in: history)
+        checkEvents(in: history)
         for copy in history.copies { check(copy) }
     }
 
@@ -181,6 +182,10 @@ struct MixedModel {
 
     private mutating func check(_ deletion: MixedHistory.Deletion) {
         guard let versions = deletion.versions?.sorted(), let last = versions.last else { return }
+        // The drill has fewer tablets than a transaction can span.
+        if versions.count > 1 {
+            report("a range deletion is not atomic", deletion.keys.lower, at: last)
+        }
         for key in keys where deletion.keys.contains(key) {
             let line = self[key]
             let possible = versions.filter {
@@ -297,6 +302,21 @@ struct MixedModel {
                     keys.contains(where: { shown[$0] ?? .zero >= version })
                 else { continue }
                 report("a scan shows a part of a write", old, at: version)
+            }
+        }
+    }
+
+    /// Checks the watch without an order. The ordered watch has one event for each version.
+    private mutating func checkEvents(in history: MixedHistory) {
+        let events = Dictionary(grouping: history.resumedEvents, by: \.version)
+        for write in history.writes {
+            guard let version = write.version, let same = events[version], same.count > 1 else {
+                continue
+            }
+            let written = Set(effects(of: write, at: version).map(\.key))
+            let shown = same.map { written.intersection(effects(of: $0.changes).map(\.key)) }
+            if let key = shown.first(where: { !$0.isEmpty && $0 != written })?.min() {
+                report("a watch shows a part of a write", key, at: version)
             }
         }
     }
