@@ -206,21 +206,7 @@ extension ClusterMessage {
         case 7:
             let record = try ReplicaRecord(from: &reader)
             self = .createReplica(record, provedBy: try reader.identifier(Generation.self))
-        case 8...10:
-            let tablet = try reader.identifier(TabletID.self)
-            let replica = try reader.identifier(ReplicaID.self)
-            guard replica.rawValue < Limits.numberBound else {
-                throw .malformed("replica \(replica)")
-            }
-            if kind == 9 {
-                self = .replicaRemoved(tablet, replica)
-                return
-            }
-            let configuration = try reader.identifier(Generation.self)
-            self =
-                kind == 8
-                ? .removeReplica(tablet, replica, provedBy: configuration)
-                : .askMembership(tablet, replica, newest: configuration)
+        case 8...10: self = try Self.aboutReplica(kind: kind, from: &reader)
         case 20: self = .disk(try DiskReport(from: &reader))
         case 21: self = .vacated(knowing: try reader.identifier(Timestamp.self))
         case 22: self = .copies(try CopyReport(from: &reader))
@@ -250,6 +236,19 @@ extension ClusterMessage {
         case 95: self = .backupKeys(try BackupKeyMessage(from: &reader))
         default: throw .unknownKind(field: "cluster message", value: UInt64(kind))
         }
+    }
+
+    private static func aboutReplica(
+        kind: UInt8, from reader: inout ByteReader
+    ) throws(DecodingError) -> Self {
+        let tablet = try reader.identifier(TabletID.self)
+        let replica = try reader.identifier(ReplicaID.self)
+        guard replica.rawValue < Limits.numberBound else { throw .malformed("replica \(replica)") }
+        if kind == 9 { return .replicaRemoved(tablet, replica) }
+        let configuration = try reader.identifier(Generation.self)
+        return kind == 8
+            ? .removeReplica(tablet, replica, provedBy: configuration)
+            : .askMembership(tablet, replica, newest: configuration)
     }
 
     private static func target(from reader: inout ByteReader) throws(DecodingError) -> Self {
