@@ -236,11 +236,14 @@ package final class TabletTable {
 
     /// Lets the next turn begin with tablets that this turn has taken, but not visited.
     package func postpone(_ skipped: ArraySlice<Tablet>) {
-        let untouched = skipped.filter { !$0.agenda.isTouched }
-        // A get may have touched a tablet again, whose earlier work is still undone.
-        for tablet in skipped where tablet.agenda.isTouched { tablet.agenda.hasOnlyGets = false }
-        for tablet in untouched { tablet.agenda.isTouched = true }
-        touched = untouched + touched
+        for tablet in skipped where tablet.agenda.isTouched {
+            // A get may have touched the tablet again, whose earlier work is still undone.
+            tablet.agenda.hasOnlyGets = false
+            tablet.agenda.isTouched = false
+        }
+        let others = touched.filter(\.agenda.isTouched)
+        for tablet in skipped { tablet.agenda.isTouched = true }
+        touched = skipped + others
     }
 
     /// Takes back the result of ``takeTouched(now:)``, so that the next turn can use its memory.
