@@ -53,7 +53,7 @@ struct BorderReview {
             for (receiver, source) in zip(run, run.dropFirst()) {
                 let (id, pair) = (source.id, [receiver.id, source.id])
                 if facts.state.borderCauses[id] == .load,
-                    !pair.contains(where: { facts.load.needsBorders($0, now: now) })
+                    !pair.contains(where: { facts.needsBorders($0, now: now) })
                 {
                     needlessSince[id] = needless[id] ?? now
                 }
@@ -92,7 +92,7 @@ struct BorderReview {
             let mayBeLarge = facts.isRemovable(source)
             if mayBeLarge, isCrossed(id, facts, now: now) { return large }
             if mayBeLarge, cause == .load, facts.isTooWideByLoad(keyspace.id) { return large }
-            if pair.contains(where: { facts.load.needsBorders($0, now: now) }) { return nil }
+            if pair.contains(where: { facts.needsBorders($0, now: now) }) { return nil }
             let since = needlessSince[id] ?? now
             return mayBeLarge && now >= since + BorderReview.needlessPatience ? large : small
         }
@@ -107,6 +107,14 @@ struct BorderReview {
 }
 
 extension BorderReview.Facts {
+    /// Whether the borders of a tablet buy processor time. A full voter is a reason for a split, so
+    /// it also prevents the merge.
+    fileprivate func needsBorders(_ id: TabletID, now: Instant) -> Bool {
+        if load.needsBorders(id, now: now) { return true }
+        guard load.isPlacedByLoad(id, now: now), let tablet = state.tablet(id) else { return false }
+        return tablet.voters.contains { load.isFull($0.node) }
+    }
+
     /// Whether a merge of the tablet would copy much.
     func isLarge(_ source: TabletID) -> Bool {
         sizes[source] ?? 0 > Int(TabletMerge.sourceBytesMax)

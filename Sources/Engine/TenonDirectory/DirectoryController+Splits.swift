@@ -113,7 +113,8 @@ extension DirectoryController {
     /// Takes the request of a tablet's leader to split a tablet that has grown too large.
     package mutating func take(_ request: SplitRequest) {
         splitRequests[request.tablet] = request
-        hasNews = true
+        // Leaders also ask for splits that only a full disk would justify.
+        if splittable(request) != nil { hasNews = true }
     }
 
     /// Returns a change that plans the requested splits by size, as far as they may begin now.

@@ -59,6 +59,8 @@ package final class Leadership {
         func mayLead(_ node: NodeID) -> Bool { directory.node(node)?.state == .serving }
         let isServing = mayLead(loop.id)
         if isServing, health.fitness(of: node) < health.fitness(of: loop.id) { return }
+        // An idle group counts all followers as heard, and a late order would still be obeyed.
+        if isServing, peers.heartbeats.isSilent(node, now: now) { return }
         // A node with a wrong clock would hand the leadership back at once (Rule S2).
         if isServing, peers.heartbeats.isClockDoubtful(on: node) { return }
         if isServing, peers.wouldLoseDirectQuorum(of: tablet.membership, under: node, now: now) {

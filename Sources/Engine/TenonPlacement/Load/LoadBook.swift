@@ -141,6 +141,9 @@ package struct LoadBook: Sendable {
         neededUntil[tablet].map { now < $0 } ?? false
     }
 
+    /// Whether a node has no processor time left.
+    package func isFull(_ node: NodeID) -> Bool { processors.isFull(node, for: .zero) }
+
     /// Whether the transactions between neighbouring tablets cost more than their leaders gain by
     /// sharing the load.
     package func isSlowedByBorders(_ neighbours: [TabletID]) -> Bool {

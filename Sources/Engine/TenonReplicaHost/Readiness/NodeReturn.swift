@@ -7,7 +7,7 @@ import TenonCore
 /// backlog has another cause, such as an overload, and does not count.
 struct NodeReturn {
     /// The time without contact to a majority after which the node returns.
-    private static let absenceMin = TimeSpan.seconds(1)
+    static let absenceMin = TimeSpan.seconds(1)
     /// The time without a backlog that ends a return. The census needs seconds to find a backlog.
     private static let calmSpan = TimeSpan.seconds(10)
     /// The longest return, so that a replica that cannot catch up does not idle its whole node.

@@ -16,7 +16,9 @@ package struct QuorumContact {
     }
 
     /// Whether the last contact counts.
-    func isRecent(now: Instant) -> Bool { last.map { now.since($0) < Self.ageMax } ?? false }
+    func isRecent(within age: TimeSpan = ageMax, now: Instant) -> Bool {
+        last.map { now.since($0) < age } ?? false
+    }
 
     /// Whether the first contact was at least `span` ago.
     func began(atLeast span: TimeSpan, before now: Instant) -> Bool {

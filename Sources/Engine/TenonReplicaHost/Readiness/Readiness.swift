@@ -91,7 +91,7 @@ package final class Readiness {
         awaited.expire(now: now)
         noteContact(now: now)
         reviewAssignedReplicas(now: now)
-        guard contact.isRecent(now: now) else { return }
+        guard contact.isRecent(within: NodeReturn.absenceMin, now: now) else { return }
         nodeReturn.noteContact(hasBacklog: census.backlogCount > 0, now: now)
     }
 

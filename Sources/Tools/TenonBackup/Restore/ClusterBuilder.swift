@@ -223,6 +223,7 @@ extension KeyspaceSettings {
             retention: keyspace.retention > .zero ? keyspace.retention : nil,
             splitAboveBytes: keyspace.splitAboveBytes)
         options.onlyIn = keyspace.options.onlyIn
+        if keyspace.options.loadSplits == .off { options.loadSplits = .off }
         guard withPolicy else { return }
         let policy = keyspace.policy
         (replicas, survive, homes, failover) = (
