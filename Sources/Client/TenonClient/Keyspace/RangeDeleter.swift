@@ -13,6 +13,8 @@ internal import TenonWire
 /// form has its own fingerprint, so a tablet that has run one form refuses the other (Rule S3). The
 /// repetition then asks for the outcome in the first form.
 struct RangeDeleter {
+    private typealias Tablets = ArraySlice<TabletDescriptor>
+
     let keyspace: Keyspace
     let keys: KeyInterval
     let deadline: Instant
@@ -20,7 +22,9 @@ struct RangeDeleter {
     /// Deletes the keys.
     func run() async throws(TenonError) -> RangeDeletion {
         try await keyspace.following { () async throws(TenonError) in
-            try await needsTransaction() ? deleteAtOnceOrResume() : deleteInPartsOrRecall()
+            let tablets = try await keyspace.listedTablets(deadline)
+            if needsTransaction(in: tablets) { return try await deleteAtOnceOrResume() }
+            return try await deleteInPartsOrRecall(in: tablets)
         }
     }
 
@@ -30,10 +34,8 @@ struct RangeDeleter {
         keyspace.knownTabletMap?.logic ?? .oldestLive >= .safeDefaults
     }
 
-    private func needsTransaction() async throws(TenonError) -> Bool {
-        let count = try await keyspace.listedTablets(deadline).count {
-            $0.overlaps(from: keys.lower, to: keys.upper)
-        }
+    private func needsTransaction(in tablets: Tablets) -> Bool {
+        let count = tablets.count { $0.overlaps(from: keys.lower, to: keys.upper) }
         return (2...Limits.transactionTabletsMax).contains(count) && hasBothForms
             && !isPlanted(.rangeDeletedInParts)
     }
@@ -46,12 +48,11 @@ struct RangeDeleter {
         } catch {
             guard error.kind == .invalid, error.outcome == .notApplied else { throw error }
             // Without a conflict, splits may have given the range too many tablets meanwhile.
+            let tablets = try await keyspace.listedTablets(deadline)
             let goesInParts =
-                if error.isKeyConflict { try await hasBegunInParts() } else {
-                    try await !needsTransaction()
-                }
+                error.isKeyConflict ? try await hasBegunInParts() : !needsTransaction(in: tablets)
             guard goesInParts else { throw error }
-            return try await deleteInParts()
+            return try await deleteInParts(in: tablets)
         }
     }
 
@@ -83,10 +84,12 @@ struct RangeDeleter {
 
     // MARK: In parts
 
-    private func deleteInPartsOrRecall() async throws(TenonError) -> RangeDeletion {
+    private func deleteInPartsOrRecall(in tablets: Tablets) async throws(TenonError)
+        -> RangeDeletion
+    {
         let refusal: TenonError
         do {
-            return try await deleteInParts()
+            return try await deleteInParts(in: tablets)
         } catch {
             guard error.isKeyConflict, error.outcome == .notApplied, hasBothForms else {
                 throw error
@@ -100,16 +103,16 @@ struct RangeDeleter {
         }
     }
 
+    /// - Parameter first: the tablets for which the caller has chosen this form.
     /// - Throws: `moved` if the tablets have changed before the first part, so that the caller can
     ///   choose the form again.
-    private func deleteInParts() async throws(TenonError) -> RangeDeletion {
+    private func deleteInParts(in first: Tablets) async throws(TenonError) -> RangeDeletion {
         var points: [Point] = []
         var rest: Bytes? = keys.lower
         while let position = rest {
             do throws(TenonError) {
-                let tablet = try await keyspace.listedTablets(deadline).first {
-                    $0.overlaps(from: position, to: keys.upper)
-                }
+                let tablets = points.isEmpty ? first : try await keyspace.listedTablets(deadline)
+                let tablet = tablets.first { $0.overlaps(from: position, to: keys.upper) }
                 guard let tablet else { break }
                 points.append(try await deletePart(of: tablet, from: position))
                 rest = tablet.upper.flatMap { keys.contains($0) ? $0 : nil }

@@ -85,14 +85,15 @@ struct QueueWriter: Sendable {
 
     /// Makes messages that no handler has got due at once, and restores their attempts.
     ///
-    /// They cannot wait again, because other consumers have passed their waiting keys. If another
-    /// worker has taken one of them, the leases of the others end by themselves.
+    /// They cannot wait again, because other consumers have passed their waiting keys.
     func giveBack(_ messages: [HeldMessage]) async throws {
         let steps = messages.flatMap { held in
             let next = keys.dueAtOnce(held.message.stamp, attempts: held.message.attempts)
             return move(held.message, from: held.key, to: next)
         }
-        _ = try await commitDespiteCancellation(steps)
+        guard try await !commitDespiteCancellation(steps), messages.count > 1 else { return }
+        // Another worker has taken one of them, or a claim with an unknown outcome has not run.
+        for held in messages { try await giveBack([held]) }
     }
 
     /// Deletes the keys of finished jobs.
