@@ -81,6 +81,7 @@ extension Node {
             host.holds.tellAll(to: node, now: now)
             host.comparisons.tellUndecided(to: node)
             host.snapshots.incoming.tellProgress(to: node)
+            host.snapshots.catchUps.linkUp(node)
             peers.askAboutPeers()
         case .bulk: host.snapshots.outgoing.linkUp(node)
         }

@@ -80,6 +80,14 @@ package final class CatchUps {
         return true
     }
 
+    /// Sends the unacknowledged runs again, because the previous link to `node` may have lost them.
+    package func linkUp(_ node: NodeID) {
+        for index in running.indices where running[index].follower.node == node {
+            let match = running[index].reached.match
+            running[index].unapplied.removeAll { $0.last > match }
+        }
+    }
+
     /// Continues every follower as far as possible.
     func continueAll(now: Instant) {
         if exchange(&mayBeginMore, with: false) {
