@@ -24,10 +24,10 @@ import Testing
     }
 
     /// Runs a write and a read at the leader, whose disk is the fastest.
-    private func request(_ group: inout TestGroup) throws {
+    private func request(_ group: inout TestGroup, writing text: String = "x") throws {
         let now = group.now
         group[1].note(now: now)
-        _ = try group.propose("x", at: 1)
+        _ = try group.propose(text, at: 1)
         group.collect()
         if !group.stalled.contains(1) { group.replicas[0].completeWrite() }
         group[1].requestRead(1)
@@ -47,6 +47,32 @@ import Testing
         #expect(group.replica(1).confirmed.count == 200 && group.replica(1).state.count == 201)
         group.advance(by: delay)
         #expect(lag(of: 3, group) == 0)
+    }
+
+    @Test func `a spare follower gets large entries in runs of a bounded size`() throws {
+        var group = try busyGroup()
+        let payload = String(repeating: "x", count: Thrift.heldBytesMax / 4)
+        var lags: [Int] = []
+        for _ in 0..<8 {
+            try request(&group, writing: payload)
+            lags.append(lag(of: 3, group))
+        }
+        #expect(lags.suffix(5) == [0, 1, 2, 3, 0])
+    }
+
+    @Test func `a pause spans several commits, even if each takes long`() throws {
+        var group = try busyGroup(count: 0)
+        for _ in 0..<100 {
+            let now = group.now
+            group[1].note(now: now)
+            _ = try group.propose("x", at: 1)
+            group.stalled = [2, 3]
+            group.advance(by: delay)
+            group.stalled = []
+            group.settle()
+        }
+        #expect(group.delivered.count { $0.to == 3 } < 70)
+        #expect(group.replica(1).state.count == 101)
     }
 
     @Test func `occasional requests reach all followers at once`() throws {

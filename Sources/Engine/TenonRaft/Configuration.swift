@@ -27,8 +27,8 @@ extension Raft {
         /// over. A shorter bound moves leaders after every slow sync. A longer bound makes clients
         /// wait.
         package var stallBound = TimeSpan.milliseconds(500)
-        /// The time for which a busy leader leaves out the followers that its quorum does not need.
-        /// With shared heartbeats, it pauses until its next tick. Zero sends everything at once.
+        /// The shortest time for which a busy leader leaves out the followers that its quorum does
+        /// not need; see ``Thrift``. Zero sends everything at once.
         package var spareDelay = TimeSpan.zero
         /// A delay that spans several commits, and stays below the time of a slow sync.
         package static let usualSpareDelay = TimeSpan.milliseconds(5)

@@ -10,8 +10,12 @@ struct Thrift: Sendable {
     static let longStreakMin = 4
     /// One in so many items goes to all followers, so that a faster follower can join the quorum.
     private static let racePeriod = 64
+    /// The size of the left-out entries from which they are worth a message and a sync.
+    static let heldBytesMax = 256 << 10
 
     private var streak = 0
+    /// The size of the entries since the last message to all followers.
+    private var heldBytes = 0
     private var lastItem = Instant.zero
     /// The time at which the spare followers need a message; nil if they lack nothing.
     private(set) var pauseEnd: Instant?
@@ -24,6 +28,9 @@ struct Thrift: Sendable {
         (lastItem, isDense) = (now, streak >= streakMin)
     }
 
+    /// Counts the payload of an entry.
+    mutating func count(bytes: Int) { heldBytes += bytes }
+
     /// Lets the next items go to all followers.
     mutating func endStreak() { (streak, isDense) = (0, false) }
 
@@ -31,11 +38,15 @@ struct Thrift: Sendable {
     /// message now.
     mutating func pause(now: Instant, until latest: Instant) -> Bool {
         let end = min(pauseEnd ?? latest, latest)
-        pauseEnd = isDense && now < end && streak % Thrift.racePeriod != 0 ? end : nil
+        let isDue = now >= end || streak % Thrift.racePeriod == 0 || heldBytes >= Self.heldBytesMax
+        pauseEnd = isDense && !isDue ? end : nil
         return pauseEnd != nil
     }
 
-    mutating func endPause() { pauseEnd = nil }
+    mutating func endPause() {
+        pauseEnd = nil
+        heldBytes = 0
+    }
 }
 
 /// Tells when a commit is late, by the usual time between a leader's entries and their commits.
@@ -57,6 +68,11 @@ struct CommitWatch: Sendable {
     /// Returns the time at which the next commit is late: after four usual waits, within `bounds`.
     func deadline(within bounds: ClosedRange<TimeSpan>) -> Instant {
         guard let waitsSince else { return .distantFuture }
-        return waitsSince + min(max(usual * 4, bounds.lowerBound), bounds.upperBound)
+        return waitsSince + span(ofCommits: 4, within: bounds)
+    }
+
+    /// Returns the usual time for `count` commits, within `bounds`.
+    func span(ofCommits count: Int, within bounds: ClosedRange<TimeSpan>) -> TimeSpan {
+        min(max(usual * count, bounds.lowerBound), bounds.upperBound)
     }
 }

@@ -2,16 +2,15 @@ internal import TenonCore
 
 /// Thrifty replication: a busy leader sends at once only to the followers of its last quorum.
 ///
-/// The other followers are *spare*. They get the entries of ``Configuration/spareDelay`` in one
-/// append, and write them with one sync. If a member of the quorum is slow, a spare follower
-/// answers first and takes its place. No rule for quorums changes: the delay acts like a slower
-/// network.
+/// The other followers are *spare*. They get the entries of a pause in one append, and write them
+/// with one sync. If a commit is late, the pause ends, and a spare follower can take the place of
+/// the slow member. No rule for quorums changes: the pause acts like a slower network.
 ///
-/// With many groups, few entries of one group fall into this delay. So a group that shares its
-/// heartbeats (Rule C15) pauses until its next tick, unless a commit is late.
+/// With many groups, few entries of one group fall into a short pause. So a group that shares its
+/// heartbeats (Rule C15) pauses until its next tick.
 extension Raft {
-    /// The payload from which an entry is worth a message and a sync of its own.
-    private static let bulkBytes = 32 << 10
+    /// The number of commits that a short pause should span.
+    private static let commitsPerPause = 8
 
     /// Whether the group consists of near voters with data, and nothing about it changes.
     ///
@@ -24,12 +23,18 @@ extension Raft {
 
     private var hasLongPauses: Bool { sharesHeartbeats && configuration.spareDelay > .zero }
 
-    /// The time at which a long pause ends, because the quorum has not answered.
-    private var lateCommit: Instant {
-        guard hasLongPauses else { return .distantFuture }
+    /// The bounds of a short pause, and of the wait for a late commit.
+    private var pauseBounds: ClosedRange<TimeSpan> {
         let least = configuration.spareDelay
-        return leadership.commits.deadline(within: least...max(least, ownInterval))
+        return least...(least > .zero ? max(least, ownInterval) : least)
     }
+
+    private var shortPause: TimeSpan {
+        leadership.commits.span(ofCommits: Raft.commitsPerPause, within: pauseBounds)
+    }
+
+    /// The time at which a pause ends, because the quorum has not answered.
+    private var lateCommit: Instant { leadership.commits.deadline(within: pauseBounds) }
 
     /// The time at which the spare followers need their entries; nil if they lack none.
     var pauseEnd: Instant? { leadership.entryThrift.pauseEnd.map { min($0, lateCommit) } }
@@ -39,10 +44,11 @@ extension Raft {
             leadership.entryThrift.count(
                 now: clock, delay: tickInterval, streakMin: Thrift.longStreakMin)
         } else {
-            leadership.entryThrift.count(now: clock, delay: configuration.spareDelay)
+            leadership.entryThrift.count(now: clock, delay: shortPause)
         }
         leadership.commits.proposed(now: clock)
-        if kind != .commands || bytes >= Raft.bulkBytes { leadership.entryThrift.endStreak() }
+        leadership.entryThrift.count(bytes: bytes)
+        if kind != .commands { leadership.entryThrift.endStreak() }
     }
 
     /// Begins or continues a pause of the spare followers. Returns false if they get entries now.
@@ -53,7 +59,7 @@ extension Raft {
                 leadership.progress[$0].next <= last && leadership.progress[$0].canWait
             })
         else { return false }
-        let latest = hasLongPauses ? leadership.tickDeadline : clock + configuration.spareDelay
+        let latest = hasLongPauses ? leadership.tickDeadline : clock + shortPause
         return leadership.entryThrift.pause(now: clock, until: latest)
     }
 
