@@ -11,6 +11,15 @@ internal import TenonCore
 /// - A purge finds a version at or below the floor in a newer table.
 /// - The version is a tombstone, and no older table has data of the key.
 struct HistoryFilter {
+    /// The fate of an entry.
+    enum Verdict {
+        case dropped
+        /// The entry is kept, and is the newest version of its key.
+        case beginsKey
+        /// The entry is kept, and follows a newer version of its key.
+        case continuesKey
+    }
+
     /// The range tombstones of all inputs.
     let tombstones: RangeTombstones
     private let floor: Timestamp
@@ -36,22 +45,24 @@ struct HistoryFilter {
     /// The size of the blocks of other tables that the filter has decoded.
     var bytesProbed: Int { others.map { $0.bytesDecoded + $1.bytesDecoded } ?? 0 }
 
-    /// Whether the entry has another key than the previous entry.
-    @inline(__always)  // A call would copy the whole filter for each entry.
-    func isNewKey(_ key: [UInt8]) -> Bool { lastVersion == nil || compareKeys(key, self.key) != 0 }
-
-    /// Returns whether the merge keeps an entry. The caller passes all entries in order. Of several
+    /// Decides whether the merge keeps an entry. The caller passes all entries in order. Of several
     /// entries with the same key and version, only the first counts, which is the newest write.
-    mutating func keeps(
-        _ key: [UInt8], _ version: Timestamp, isTombstone: Bool
-    ) throws(StoreError) -> Bool {
-        if isNewKey(key) {
-            self.key.copy(from: key)
+    mutating func judge(_ entry: borrowing CursorEntry) throws(StoreError) -> Verdict {
+        let isNewKey = lastVersion == nil || compareKeys(entry.key, key) != 0
+        if isNewKey {
+            key.copy(from: entry.key)
             isBelowFloor = false
-        } else if version == lastVersion {
-            return false
+        } else if entry.version == lastVersion {
+            return .dropped
         }
-        lastVersion = version
+        lastVersion = entry.version
+        guard try keeps(entry.version, isTombstone: entry.isTombstone) else { return .dropped }
+        return isNewKey ? .beginsKey : .continuesKey
+    }
+
+    /// Returns whether the merge keeps the next version of the current key.
+    private mutating func keeps(_ version: Timestamp, isTombstone: Bool) throws(StoreError) -> Bool
+    {
         if version > floor { return true }
         if isBelowFloor { return false }
         isBelowFloor = true

@@ -9,6 +9,8 @@ final class MergeInput {
     private var merge: MergeCursor<[FileSupply]>
     private var filter: HistoryFilter
     private var deletionsTaken = 0
+    /// The memory for the values of a memtable.
+    private var valueBuffer: [UInt8] = []
     private(set) var entriesTaken = 0
     /// The size of the tables that the merge has to read.
     let bytesTotal: Int
@@ -76,13 +78,11 @@ final class MergeInput {
 
     private func take(_ entry: CursorEntry, into output: MergeOutput?) throws(StoreError) {
         entriesTaken += 1
-        let isNewKey = filter.isNewKey(entry.key)
-        guard try filter.keeps(entry.key, entry.version, isTombstone: entry.isTombstone) else {
-            return hasGarbage = true
-        }
+        let verdict = try filter.judge(entry)
+        guard verdict != .dropped else { return hasGarbage = true }
         // All versions of a key stay in the same table, so that the tables of a level do not
         // overlap.
-        if isNewKey { try output?.endTableIfDue(before: entry.key) }
-        try output?.add(entry, merge.value)
+        if verdict == .beginsKey { try output?.endTableIfDue(before: entry.key) }
+        try output?.add(entry, merge.value(reusing: &valueBuffer))
     }
 }

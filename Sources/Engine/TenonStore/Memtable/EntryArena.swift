@@ -77,6 +77,12 @@ struct EntryArena: ~Copyable {
     /// Begins to load the fields of an entry, and the start of its key, into the processor's cache.
     func prefetch(_ entry: Int) { arena.prefetch(at: entry) }
 
+    /// The same for the first 190 bytes, which contain a short value.
+    func prefetchWithValue(_ entry: Int) {
+        prefetch(entry)
+        arena.prefetch(at: min(entry + 127, arena.count))
+    }
+
     func hasKey(_ entry: Int, _ wanted: StoreKey) -> Bool {
         let own = unsafe key(of: entry)
         guard unsafe own[0] == wanted.space.rawValue else { return false }

@@ -119,7 +119,10 @@ final class Memtable: @unchecked Sendable {
     ///
     /// - Complexity: O(1).
     func node(after node: Node) -> Node? {
-        chains.node(after: node)
+        let next = chains.node(after: node)
+        // A frozen memtable is about to be read from end to end.
+        if isFrozen, let next { chains.prefetchLeaf(beginningWith: next) }
+        return next
     }
 
     /// The node before `node`; nil at the beginning.

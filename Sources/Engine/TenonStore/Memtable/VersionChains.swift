@@ -98,6 +98,26 @@ struct VersionChains: ~Copyable {
         for anchor in anchors { tree.entries.prefetch(tree.entries.link(of: anchor)) }
     }
 
+    /// Loads all entries of a leaf into the processor's cache, if `node` is the first of them.
+    ///
+    /// The entries lie in the order of their writes, so a walk in the order of keys would wait for
+    /// each of them. Here, all chains of the leaf advance together.
+    func prefetchLeaf(beginningWith node: Node) {
+        let leaf = node.place.leaf
+        guard node.place.slot == 0, node.entry == tree.entries.link(of: tree.entry(of: leaf, 0))
+        else { return }
+        var chains = (0..<tree.count(of: leaf)).map { slot in
+            (anchor: tree.entry(of: leaf, slot), entry: tree.entry(of: leaf, slot))
+        }
+        while !chains.isEmpty {
+            for chain in chains { tree.entries.prefetchWithValue(chain.entry) }
+            for place in chains.indices {
+                chains[place].entry = tree.entries.link(of: chains[place].entry)
+            }
+            chains.removeAll { $0.entry == $0.anchor }
+        }
+    }
+
     private func newestAnchor(of key: StoreKey, _ hash: UInt32) -> Int? {
         let found = index.entry(hash) { tree.entries.hasKey($0, key) }
         if found != nil || index.isComplete { return found }

@@ -40,6 +40,15 @@ struct MergeCursor<Supply: BlockSupply> {
         return Bytes(sharing: runs[run].block.bytes, in: valueRange)
     }
 
+    /// Returns ``value``, and copies the value of a memtable into `buffer` instead of new memory.
+    @inline(__always)
+    func value(reusing buffer: inout [UInt8]) -> Bytes {
+        guard run < 0 else { return value }
+        buffer.removeAll(keepingCapacity: true)
+        appendValue(to: &buffer)
+        return Bytes(buffer)
+    }
+
     private var valueRange: Range<Int> { entry.place..<entry.place + entry.valueCount }
 
     /// Appends a copy of ``value`` to `buffer`.
