@@ -54,6 +54,43 @@ struct LogCacheTests {
         #expect(isEqual)
     }
 
+    /// Direct I/O refuses the last two ranges.
+    @Test(arguments: [4_096..<8_192, 8_192..<3 << 20, 4_096..<1_300_001, 5..<77])
+    func `uncached bytes replace cached ones`(part: Range<Int>) throws {
+        let path = "/var/tmp/tenon-uncached-\(getpid())-\(part.count)"
+        let file = try files.open(path, .create)
+        defer { try? files.remove(path) }
+        var expected = [UInt8](repeating: 7, count: 400_000)
+        try file.write(expected, at: 0)
+        let bytes = part.map { UInt8($0 % 251) }
+
+        try file.writeUncached(bytes, at: part.lowerBound)
+
+        expected.replaceSubrange(part.clamped(to: expected.indices), with: bytes)
+        let isEqual = try file.read(at: 0, count: 4 << 20) == expected
+        #expect(isEqual)
+    }
+
+    @Test(arguments: [1_000, 100_000])
+    func `keeps only small records in the page cache`(bytes: Int) throws {
+        let folder = "/var/tmp/tenon-log-\(getpid())-\(bytes)"
+        try files.createDirectory(folder)
+        defer { try? files.removeTree(folder) }
+        var configuration = LogConfiguration()
+        configuration.segmentBytes = 20 << 20
+        let log = try Log.open(fileSystem: files, directory: folder, configuration: configuration)
+            .log
+        var random = SeededGenerator(seed: 1)
+        for index in 1...UInt64(32) {
+            let payload = (0..<bytes).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+            let entry = Entry(
+                index: LogIndex(index), term: Term(1), kind: .commands, payload: payload)
+            try log.append([.entries(tablet: TabletID(2), replica: ReplicaID(1), entries: [entry])])
+        }
+        let cached = try cachedBytes(ofFirst: 128 << 10, in: folder + "/segment-0000")
+        #expect((cached > 64 << 10) == (bytes == 1_000), "\(cached) B")
+    }
+
     /// Returns how many of the first `count` bytes of a file are in the page cache.
     private func cachedBytes(ofFirst count: Int, in path: String) throws -> Int {
         let descriptor = unsafe open(path, O_RDONLY)

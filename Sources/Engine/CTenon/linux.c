@@ -5,6 +5,8 @@
 #include <fcntl.h>
 #include <malloc.h>
 #include <signal.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/statfs.h>
@@ -29,16 +31,18 @@ int64_t ctenon_read_without_waiting(int descriptor, void *bytes, size_t length, 
     return count >= 0 ? count : -errno;
 }
 
-int64_t ctenon_write_zeros(int descriptor, int64_t offset, size_t length) {
-    // Never written. Without `const`, the array takes no space in the program's file.
-    static _Alignas(4096) char zeros[256 << 10];
+// Direct I/O needs aligned memory, so it writes from `piece`. Unless `bytes` is null, each part of
+// them is copied there first.
+static int64_t write_pieces(int descriptor, const char *bytes, size_t length, int64_t offset,
+                            char *piece, size_t pieceLength) {
     int flags = fcntl(descriptor, F_GETFL);
     if (flags < 0 || fcntl(descriptor, F_SETFL, flags | O_DIRECT) != 0) return 0;
     size_t done = 0;
     int failure = 0;
     while (done < length) {
-        size_t count = length - done < sizeof zeros ? length - done : sizeof zeros;
-        ssize_t step = pwrite(descriptor, zeros, count, offset + (int64_t)done);
+        size_t count = length - done < pieceLength ? length - done : pieceLength;
+        if (bytes != NULL) memcpy(piece, bytes + done, count);
+        ssize_t step = pwrite(descriptor, piece, count, offset + (int64_t)done);
         if (step < 0) failure = errno;
         if (step <= 0) break;
         done += (size_t)step;
@@ -48,6 +52,21 @@ int64_t ctenon_write_zeros(int descriptor, int64_t offset, size_t length) {
     int isHarmless = failure == 0 || failure == EINVAL || failure == EOPNOTSUPP ||
                      failure == EINTR || failure == ENOSPC || failure == EDQUOT;
     return isHarmless ? (int64_t)done : -failure;
+}
+
+int64_t ctenon_write_zeros(int descriptor, int64_t offset, size_t length) {
+    // Never written. Without `const`, the array takes no space in the program's file.
+    static _Alignas(4096) char zeros[256 << 10];
+    return write_pieces(descriptor, NULL, length, offset, zeros, sizeof zeros);
+}
+
+int64_t ctenon_write_uncached(int descriptor, const void *bytes, size_t length, int64_t offset) {
+    size_t pieceLength = length < 1 << 20 ? length : 1 << 20;
+    void *piece = NULL;
+    if (posix_memalign(&piece, 4096, pieceLength) != 0) return 0;
+    int64_t result = write_pieces(descriptor, bytes, length, offset, piece, pieceLength);
+    free(piece);
+    return result;
 }
 
 int ctenon_begin_writeback(int descriptor, int64_t offset, int64_t length) {

@@ -54,8 +54,10 @@ package protocol File: AnyObject, Sendable {
     /// Writes all of `bytes` at `offset`, and extends the file if necessary. ``sync()`` makes the
     /// bytes durable.
     func write(_ bytes: [UInt8], at offset: Int) throws(FileError)
-    /// Writes zeros like ``write(_:at:)``, but past the page cache if the file system can do so.
-    /// No other thread may use the file during the call.
+    /// Writes like ``write(_:at:)``, but past the page cache if the file system can do so. No other
+    /// thread may use the file during the call.
+    func writeUncached(_ bytes: [UInt8], at offset: Int) throws(FileError)
+    /// Writes zeros like ``writeUncached(_:at:)``.
     func writeZeros(_ part: Range<Int>) throws(FileError)
     /// Asks the disk to start writing a part of the file, so that ``sync()`` has less to do later.
     /// The call makes nothing durable.
@@ -72,6 +74,11 @@ package protocol File: AnyObject, Sendable {
 }
 
 extension File {
+    /// Writes the bytes through the page cache.
+    package func writeUncached(_ bytes: [UInt8], at offset: Int) throws(FileError) {
+        try write(bytes, at: offset)
+    }
+
     /// Writes the zeros through the page cache.
     package func writeZeros(_ part: Range<Int>) throws(FileError) {
         try write([UInt8](repeating: 0, count: part.count), at: part.lowerBound)

@@ -5,11 +5,17 @@ internal import TenonCore
 struct PlannedWrite: Sendable {
     var offset: Int
     var bytes: [UInt8]
+    /// Whether the bytes should stay in the page cache, because the log may copy them forward.
+    var isCached = true
 }
 
 /// Turns records into batches, without I/O. ``Log`` performs each planned write, and asks for the
 /// next batch only when the previous batch is durable (Rule L1).
 struct LogWriter: Sendable {
+    /// The mean size of records from which their tablets are busy. These flush before the log must
+    /// copy their entries forward, so nothing reads the batch again.
+    private static let busyRecordBytes = 4 << 10
+
     private let cell: UInt16
     private let segmentBytes: Int
     private let compressionThresholdBytes: Int
@@ -102,8 +108,9 @@ struct LogWriter: Sendable {
         for record in records { record.encode(to: &buffer) }
         let bodyBytes = buffer.count - headerBytes
         let algorithm = compressBody()
-        let planned = finishBatch(
+        var planned = finishBatch(
             algorithm: algorithm, bodyBytes: bodyBytes, recordCount: records.count)
+        planned.isCached = bodyBytes <= records.count * Self.busyRecordBytes
         var directory = ByteWriter(capacity: records.count * RecordSummary.encodedBytes)
         for summary in summaries ?? records.map(\.summary) { summary.encode(to: &directory) }
         previousDirectory = Bytes(directory.take())

@@ -31,6 +31,9 @@ int64_t ctenon_read_without_waiting(int descriptor, void *bytes, size_t length, 
 /// No other thread may use the descriptor during the call.
 int64_t ctenon_write_zeros(int descriptor, int64_t offset, size_t length);
 
+/// The same for `bytes`, which need no alignment in memory.
+int64_t ctenon_write_uncached(int descriptor, const void *bytes, size_t length, int64_t offset);
+
 /// Begins to write a part of a file to its disk (sync_file_range(2)). 0, or a negated errno.
 int ctenon_begin_writeback(int descriptor, int64_t offset, int64_t length);
 

@@ -66,7 +66,11 @@ extension Log {
         }
         if isPlanted(.acknowledgedInMemory) { return try performLate(planned, in: file) }
         try perform { () throws(FileError) in
-            try file.write(planned.bytes, at: planned.offset)
+            if planned.isCached {
+                try file.write(planned.bytes, at: planned.offset)
+            } else {
+                try file.writeUncached(planned.bytes, at: planned.offset)
+            }
             if isSynced && !isPlanted(.acknowledgedBeforeSync) { try file.sync() }
         }
         bytesWritten += planned.bytes.count

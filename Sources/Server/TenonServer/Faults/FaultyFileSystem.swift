@@ -98,6 +98,12 @@ private final class FaultyFile: File {
         try base.write(bytes, at: offset)
     }
 
+    func writeUncached(_ bytes: [UInt8], at offset: Int) throws(FileError) {
+        guard !switches.isFull(path) else { return try write(bytes, at: offset) }
+        try switches.beforeWrite(path)
+        try base.writeUncached(bytes, at: offset)
+    }
+
     func writeZeros(_ part: Range<Int>) throws(FileError) {
         guard !switches.isFull(path) else {
             return try write([UInt8](repeating: 0, count: part.count), at: part.lowerBound)

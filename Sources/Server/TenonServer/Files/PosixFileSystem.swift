@@ -245,6 +245,12 @@ private final class PosixFile: File {
         }
     }
 
+    func writeUncached(_ bytes: [UInt8], at offset: Int) throws(FileError) {
+        let done = Int(unsafe ctenon_write_uncached(descriptor, bytes, bytes.count, Int64(offset)))
+        guard done >= 0 else { throw fileError(Int32(-done), "write", path) }
+        if done < bytes.count { try write(Array(bytes[done...]), at: offset + done) }
+    }
+
     func writeZeros(_ part: Range<Int>) throws(FileError) {
         let done = Int(ctenon_write_zeros(descriptor, Int64(part.lowerBound), part.count))
         guard done >= 0 else { throw fileError(Int32(-done), "write", path) }
