@@ -99,15 +99,15 @@ class Watches(ClusterTest):
         _, event, end = news(messages(self.open("prefix=b/&limit=1&after=1", last, "n2")))
         self.assertEqual((keys(event), event["changes"][0]["value"], end["event"]), (names, value, "end"))
 
-    def test_a_watch_continues_between_two_events_of_one_version(self) -> None:
+    def test_a_transaction_over_two_tablets_is_one_event(self) -> None:
         self.cluster.tenon("tablet", "split", "default", "--at", "z/2")
         start = next(messages(self.open("prefix=z/")))["position"]
         version = self.put("z/1", "z/3")
         _, first, _ = news(messages(self.open("prefix=z/&limit=1", start)))
+        self.assertEqual((first["version"], keys(first)), (version, ["z/1", "z/3"]))
         self.put("z/4")
-        _, second, third, _ = news(messages(self.open("prefix=z/&limit=2&inOrder=true", first["position"], "n3")))
-        self.assertEqual((first["version"], second["version"]), (version, version))
-        self.assertEqual(sorted(keys(first, second, third)), ["z/1", "z/3", "z/4"])
+        _, second, _ = news(messages(self.open("prefix=z/&limit=1&inOrder=true", first["position"], "n3")))
+        self.assertEqual(keys(second), ["z/4"])
         whole = messages(self.open(f"prefix=z/&limit=1&inOrder=true&after={start}"))
         self.assertEqual(keys(*whole), ["z/1", "z/3"])
 
