@@ -182,11 +182,12 @@ def replace_node(cluster: Cluster, size: int) -> bool:
 
     def wait_for(least: int) -> dict[str, tuple[int, int]]:
         end = time.monotonic() + 60 + size / 5e6
-        while sum(length for length, _ in (tables := received_tables(folder)).values()) < least:
-            if time.monotonic() > end:
-                raise Failure(f"n4 has not received {least} bytes of a snapshot")
+        while time.monotonic() < end:
+            tables = received_tables(folder)
+            if sum(length for length, _ in tables.values()) >= least:
+                return tables
             time.sleep(0.02)
-        return tables
+        raise Failure(f"n4 has not received {least} bytes of a snapshot")
 
     def cut() -> None:
         link = "--node", cluster.leader(), "--to", "n4"
