@@ -89,9 +89,10 @@ import Testing
         let stage = try Stage(isEncrypted: isEncrypted)
         #expect(!stage.files(on: stage.leader).isEmpty)
         #expect(stage.showsCanary(on: stage.leader) == !isEncrypted)
+        let catchUps = try #require(stage.cluster.host(stage.leader).node?.host.snapshots.catchUps)
+        let before = catchUps.sentBytes
         #expect(try stage.finish() == 0)
-        let sent = stage.cluster.host(stage.leader).node?.host.snapshots.catchUps.sentBytes ?? 0
-        #expect((40_000...90_000).contains(sent))
+        #expect((40_000...90_000).contains(catchUps.sentBytes - before))
         stage.cluster.run(for: .seconds(15))
         #expect((1...3).flatMap(stage.files).isEmpty)
     }
