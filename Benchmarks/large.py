@@ -169,7 +169,7 @@ def timed(step: str) -> Iterator[None]:
 def received_tables(folder: Path) -> dict[str, tuple[int, int]]:
     """Returns the size and the time of each whole table of a node's incoming snapshot."""
     found = {}
-    for file in folder.glob("cell-0/tablets/2-*/incoming/*-*.table"):
+    for file in folder.glob("data/cell-0/tablets/2-*/incoming/*-*.table"):
         with contextlib.suppress(FileNotFoundError):
             status = file.stat()
             found[file.name] = status.st_size, status.st_mtime_ns
