@@ -194,6 +194,21 @@ private func tablet(
         #expect(steps(nodes(1...4), [moving]) == [.settled(TabletID(2))])
     }
 
+    @Test(arguments: [1 << 20, 5 << 30])
+    func `only a large copy waits for the restart of its node`(bytes: Int) {
+        var moving = tablet(on: [1, 2, 3])
+        moving.target = members([1, 2, 4])
+        moving.learners = moving.newcomers
+        moving.bytes = bytes
+        let lost = nodes(1...4) { $0.isAlive = $0.id != NodeID(4) }
+        let placement = Placement(nodes: lost, tablets: [moving])
+        let giveUp = Placement.Step.retarget(
+            TabletID(2), target: members([1, 2, 3]), .majority, nextReplica: ReplicaID(100))
+        var history = MoveHistory()
+        #expect(placement.steps(&history, now: .zero) == (bytes > 1 << 20 ? [] : [giveUp]))
+        #expect(placement.steps(&history, now: .zero + MoveHistory.absenceMin) == [giveUp])
+    }
+
     /// Nodes 1 and 2 are lost for good, and the operator removes them.
     @Test func `tablets that cannot commit do not delay the repair of others`() {
         let all = nodes(1...7) {

@@ -195,7 +195,7 @@ package struct Placement: Sendable {
         history.note(nodes, now: now)
         history.note(tablets)
         var planner = Planner(self, history.progress, now: now)
-        planner.advanceThoseUnderWay(now: now)
+        planner.advanceThoseUnderWay(history, now: now)
         if awaitsLocalities(history, now: now) {
             for place in tablets.indices where tablets[place].voters.count == nodes.count {
                 if tablets[place].replicas < nodes.count { planner.isHandled[place] = true }

@@ -2,11 +2,14 @@ package import TenonCore
 
 /// Leads each change that is under way to its end (Rule R7).
 extension Planner {
+    /// The size of a tablet from which its unfinished copy is worth the wait for a restart.
+    static let awaitedCopyBytesMin = 128 << 20
+
     /// Continues the changes that are under way, and clears the targets that are reached.
     ///
     /// The planner gives up a target if a new voter cannot join now. For example, its node is down
     /// or leaves the cluster, or the replica was removed. A later target begins with a new copy.
-    mutating func advanceThoseUnderWay(now: Instant) {
+    mutating func advanceThoseUnderWay(_ history: MoveHistory, now: Instant) {
         for place in tablets.indices {
             let (tablet, isStuck) = (tablets[place], isHandled[place])
             if isStuck, !tablet.isSettled || needsChange(tablet) {
@@ -34,6 +37,9 @@ extension Planner {
                 isHandled[place] = isStuck
                 tablets[place].target = []
                 steps.append(.settled(tablet.id))
+            } else if let absent = awaitedNewcomer(of: tablet, history, now: now) {
+                note(.noProgress, of: tablet, on: absent)
+                progress.excuse(tablet.id, now: now)
             } else if tablet.newcomers.contains(where: { cannotCome($0, to: tablet) })
                 || isOvertaken(tablet)
             {
@@ -63,6 +69,20 @@ extension Planner {
         layout.acknowledgement(
             of: target.map(\.node), asked: tablet.policy.acknowledgement,
             inForce: tablet.acknowledgement.rule) != nil
+    }
+
+    /// Returns the node of a new voter that has begun a large copy, and is only briefly away. The
+    /// copy continues when the node returns (Rule C11).
+    private func awaitedNewcomer(
+        of tablet: Placement.Tablet, _ history: MoveHistory, now: Instant
+    ) -> NodeID? {
+        guard !tablet.isJoint, tablet.bytes ?? 0 >= Self.awaitedCopyBytesMin else { return nil }
+        return tablet.newcomers.first { member in
+            guard let node = node(member.node), !node.isAlive, node.keepsReplicas else {
+                return false
+            }
+            return tablet.learners.contains(member) && !history.isLongAway(node.id, now: now)
+        }?.node
     }
 
     private func cannotCome(_ member: Member, to tablet: Placement.Tablet) -> Bool {
