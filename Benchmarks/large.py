@@ -16,6 +16,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Self
 
 from cluster import Cluster
 from commands import Failure, eventually, run
@@ -133,7 +134,7 @@ class Overwrites:
         self.slowest = 0.0
         self.is_over, self.pool = threading.Event(), ThreadPoolExecutor(1)
 
-    def __enter__(self) -> "Overwrites":
+    def __enter__(self) -> Self:
         self.writer = self.pool.submit(self.write)
         return self
 
