@@ -207,6 +207,10 @@ private func tablet(
         var history = MoveHistory()
         #expect(placement.steps(&history, now: .zero) == (bytes > 1 << 20 ? [] : [giveUp]))
         #expect(placement.steps(&history, now: .zero + MoveHistory.absenceMin) == [giveUp])
+
+        var looping = lost
+        looping[3].health.isInCrashLoop = true
+        #expect(steps(looping, [moving]) == [giveUp])
     }
 
     /// Nodes 1 and 2 are lost for good, and the operator removes them.

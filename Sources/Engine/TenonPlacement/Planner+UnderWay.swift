@@ -78,9 +78,9 @@ extension Planner {
     ) -> NodeID? {
         guard !tablet.isJoint, tablet.bytes ?? 0 >= Self.awaitedCopyBytesMin else { return nil }
         return tablet.newcomers.first { member in
-            guard let node = node(member.node), !node.isAlive, node.keepsReplicas else {
-                return false
-            }
+            guard let node = node(member.node), !node.isAlive, node.keepsReplicas,
+                !node.health.isInCrashLoop, !node.health.losesVoters
+            else { return false }
             return tablet.learners.contains(member) && !history.isLongAway(node.id, now: now)
         }?.node
     }
