@@ -16,6 +16,8 @@ KEYSPACE = "spread"
 NODE_CORES = 0.1
 # The seconds without a new leader after which the tablets count as placed, and the longest wait.
 STEADY_SECONDS, SPREAD_SECONDS_MAX = 20, 90
+# A node reads its quota only every ten seconds, and must then be full for ten before a first split.
+SPREAD_SECONDS_MIN = 40
 
 
 def tablet_count(subject: Subject) -> int:
@@ -26,7 +28,8 @@ def run_until_steady(series: Series) -> float:
     """Returns the seconds of load until the last split or move of a leader."""
     start = changed = time.monotonic()
     leaders = series.subject.new_leaders()
-    while time.monotonic() < min(changed + STEADY_SECONDS, start + SPREAD_SECONDS_MAX):
+    end_min, end_max = start + SPREAD_SECONDS_MIN, start + SPREAD_SECONDS_MAX
+    while time.monotonic() < min(max(end_min, changed + STEADY_SECONDS), end_max):
         series.load.feed(1)
         if (latest := series.subject.new_leaders()) != leaders:
             leaders, changed = latest, time.monotonic()
