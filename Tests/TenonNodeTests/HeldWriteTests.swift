@@ -159,7 +159,12 @@ import Testing
         let followers = (1...3).filter { $0 != leader }
         for node in followers { cluster.holdWritingJobs(of: node) }
         let value = Bytes([UInt8](repeating: 7, count: 8_000))
-        for _ in 0..<1_000 { if cluster.put("a", value, within: .seconds(1)) == nil { break } }
+        for _ in 0..<1_000 {
+            if cluster.put("a", value, within: .seconds(1)) == nil { break }
+            // Dense writes would make one follower spare, and this small log would drop the entries
+            // that it waits for. Both followers must get every entry to fill their logs.
+            cluster.run(for: .milliseconds(100))
+        }
         try #require(cluster.run(within: .seconds(20)) { tablet.raft.logSpace == .nowhere })
 
         let put = Operation.put(key: "b", value: value, condition: .none)
