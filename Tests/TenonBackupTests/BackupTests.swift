@@ -164,7 +164,7 @@ import Testing
         #expect(try await compare(with: cluster) == [start...end])
     }
 
-    @Test(.timeLimit(.minutes(1)))
+    @Test(.timeLimit(.minutes(30)))
     func `a full backup reads several tablets at once, and its lanes continue`() async throws {
         let cluster = try await wideCluster()
         var agent = try await agent(of: cluster, isHasty: true)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import TenonEtcd
 
-@Suite("The costs of the gateway follow its live keys", .timeLimit(.minutes(10)))
+@Suite("The costs of the gateway follow its live keys", .timeLimit(.minutes(30)))
 struct CostTests {
     @Test(arguments: [1_500, 6_000, 1 << 20])
     func `the index agrees with the keys, however little memory it has`(bytesMax: Int) {

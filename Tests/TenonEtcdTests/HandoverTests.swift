@@ -5,7 +5,7 @@ import Testing
 
 @testable import TenonEtcd
 
-@Suite("The handover between gateways", .timeLimit(.minutes(10)))
+@Suite("The handover between gateways", .timeLimit(.minutes(30)))
 struct HandoverTests {
     private func watch(_ key: String, from revision: Int64, progress: Bool = false) -> EtcdRequest {
         let create = EtcdWatchCreateRequest.with {

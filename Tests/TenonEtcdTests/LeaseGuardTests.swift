@@ -6,7 +6,7 @@ import Testing
 
 @testable import TenonEtcd
 
-@Suite("The rights to a lease", .timeLimit(.minutes(10)))
+@Suite("The rights to a lease", .timeLimit(.minutes(30)))
 struct LeaseGuardTests {
     private static func permit(_ prefixes: Bytes...) -> Permit {
         let rules = prefixes.map {

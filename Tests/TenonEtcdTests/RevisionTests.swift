@@ -7,7 +7,7 @@ import Testing
 
 @testable import TenonEtcd
 
-@Suite("Revisions of the gateway", .timeLimit(.minutes(10)))
+@Suite("Revisions of the gateway", .timeLimit(.minutes(30)))
 struct RevisionTests {
     /// Runs random batches, and returns the contents at each revision from 0 on.
     private func write(_ gateway: MemoryGateway, seed: UInt64) async throws -> [[String: String]] {

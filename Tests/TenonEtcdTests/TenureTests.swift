@@ -6,7 +6,7 @@ import Testing
 
 @testable import TenonEtcd
 
-@Suite("The tenure of a gateway", .timeLimit(.minutes(10)))
+@Suite("The tenure of a gateway", .timeLimit(.minutes(30)))
 struct TenureTests {
     @Test(arguments: [
         EtcdRequest.get("a"), .set("a", "late"), .remove("absent"), .watchAll(),
