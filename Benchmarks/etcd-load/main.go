@@ -70,7 +70,10 @@ func run(client *clientv3.Client, workload string, keys uint64, size int, seed i
 
 // fill puts every key once, in transactions of the largest size that etcd accepts by default.
 func fill(client *clientv3.Client, keys uint64, size int) {
-	const putsMax = 128
+	putsMax := 128
+	if size*putsMax > 1<<20 {
+		putsMax = 1 + 1<<20/size
+	}
 	random := rand.New(rand.NewSource(0))
 	for place := uint64(0); place < keys; {
 		var puts []clientv3.Op
