@@ -70,14 +70,12 @@ func run(client *clientv3.Client, workload string, keys uint64, size int, seed i
 
 // fill puts every key once, in transactions of the largest size that etcd accepts by default.
 func fill(client *clientv3.Client, keys uint64, size int) {
-	putsMax := 128
-	if size*putsMax > 1<<20 {
-		putsMax = 1 + 1<<20/size
-	}
+	const putsMax = 128
+	const bytesMax = 1 << 20
 	random := rand.New(rand.NewSource(0))
 	for place := uint64(0); place < keys; {
 		var puts []clientv3.Op
-		for ; place < keys && len(puts) < putsMax; place++ {
+		for ; place < keys && len(puts) < putsMax && len(puts)*size < bytesMax; place++ {
 			puts = append(puts, clientv3.OpPut(key(place), value(random, size)))
 		}
 		if _, err := client.Txn(context.Background()).Then(puts...).Commit(); err != nil {
