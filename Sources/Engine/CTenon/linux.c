@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/statfs.h>
@@ -108,6 +109,11 @@ int ctenon_forbid_core_dumps(void) {
 }
 
 int ctenon_allows_core_dumps(void) { return prctl(PR_GET_DUMPABLE) != 0; }
+
+void ctenon_populate(void *pages, size_t length) {
+    // MADV_POPULATE_WRITE, which older headers lack.
+    (void)madvise(pages, length, 23);
+}
 
 void ctenon_bound_free_memory(int bytes) {
     mallopt(M_MMAP_THRESHOLD, bytes);

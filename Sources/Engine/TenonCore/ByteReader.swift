@@ -119,6 +119,15 @@ package struct ByteReader: Sendable {
         return try bytes(count)
     }
 
+    /// Skips a 32-bit length and that many bytes. Returns the place of these bytes in the buffer.
+    @inlinable @inline(__always)
+    package mutating func field(atMost bound: Int) throws(DecodingError) -> Range<Int> {
+        let count = Int(try uint32())
+        guard count <= bound else { throw .tooLong(field: "field", count: count, bound: bound) }
+        try skip(count)
+        return offset - count..<offset
+    }
+
     /// Reads a 32-bit length and that many bytes of UTF-8.
     package mutating func lengthPrefixedText(
         _ field: String, atMost bound: Int

@@ -53,17 +53,25 @@ package struct CommandHeader: Hashable, Sendable {
 }
 
 extension Command {
-    fileprivate static let sessionFlag: UInt8 = 1
+    static let sessionFlag: UInt8 = 1
     fileprivate static let taggedFieldsFlag: UInt8 = 2
     fileprivate static let termsFlag: UInt8 = 4
     /// The largest size of the tagged fields of one command, in bytes.
     package static let taggedFieldsBytesMax = 4_096
 
     package func encode(to writer: inout ByteWriter) {
+        Command.encode(operation, session, taggedFields, terms, to: &writer)
+    }
+
+    /// Encodes a command from its parts, without a copy of the operation.
+    package static func encode(
+        _ operation: borrowing Operation, _ session: Session?, _ taggedFields: Bytes? = nil,
+        _ terms: LifeCycleTerms = LifeCycleTerms(), to writer: inout ByteWriter
+    ) {
         writer.uint8(operation.kind.rawValue)
         writer.uint8(
-            (session == nil ? 0 : Command.sessionFlag)
-                | (taggedFields == nil ? 0 : Command.taggedFieldsFlag)
+            (session.map { _ in Command.sessionFlag } ?? 0)
+                | (taggedFields.map { _ in Command.taggedFieldsFlag } ?? 0)
                 | (terms.isEmpty ? 0 : Command.termsFlag))
         session?.encode(to: &writer)
         if let taggedFields { writer.lengthPrefixed(taggedFields) }
@@ -320,17 +328,6 @@ extension Command {
     /// Whether the command that begins at `offset` has tagged fields.
     package static func hasTaggedFields(_ encoded: Bytes, at offset: Int) -> Bool {
         encoded.count > offset + 1 && encoded[offset + 1] & taggedFieldsFlag != 0
-    }
-
-    /// Returns the key of an encoded put that has a session, and no condition or further fields;
-    /// nil for all other commands.
-    package static func key(ofPlainPut encoded: Bytes) -> Bytes? {
-        let condition = 2 + Session.encodedBytes
-        guard encoded.count > condition, encoded[0] == CommandKind.put.rawValue,
-            encoded[1] == sessionFlag, encoded[condition] == 0
-        else { return nil }
-        var reader = ByteReader(encoded[condition + 1..<encoded.count])
-        return try? reader.key()
     }
 
     /// Whether an encoded command asks for a vote (Rule S10).

@@ -107,7 +107,16 @@ package struct Transaction: Hashable, Sendable {
     package var allSteps: [Operation] { `else`.isEmpty ? then : then + `else` }
 
     /// Whether a step of either list deletes a range.
-    package var deletesRange: Bool { allSteps.contains { $0.kind == .deleteRange } }
+    package var deletesRange: Bool { hasStep(of: .deleteRange) }
+
+    /// Whether a step of either list has this kind. Copies no step.
+    func hasStep(of kind: CommandKind) -> Bool {
+        func isAmong(_ steps: Span<Operation>) -> Bool {
+            for place in steps.indices where steps[place].kind == kind { return true }
+            return false
+        }
+        return isAmong(then.span) || isAmong(`else`.span)
+    }
 }
 
 /// A condition of a transaction on one key.
@@ -154,6 +163,7 @@ package struct Session: Hashable, Sendable {
         writer.identifier(lowWaterMark)
     }
 
+    @inline(__always)
     package init(from reader: inout ByteReader) throws(DecodingError) {
         client = try reader.identifier(ClientID.self)
         sequence = try reader.identifier(SequenceNumber.self)

@@ -50,18 +50,16 @@ package struct CommandBatch: Sendable {
     package func commandReaders() -> Commands {
         Commands(
             reader: ByteReader(payload, in: CommandBatch.headerBytes..<payload.count),
-            payload: payload, remaining: count)
+            remaining: count)
     }
 
     /// An iterator over the encoded commands of a batch.
     package struct Commands: Sendable {
         private var reader: ByteReader
-        private let payload: [UInt8]
         private var remaining: Int
 
-        init(reader: ByteReader, payload: [UInt8], remaining: Int) {
+        init(reader: ByteReader, remaining: Int) {
             self.reader = reader
-            self.payload = payload
             self.remaining = remaining
         }
 
@@ -73,6 +71,24 @@ package struct CommandBatch: Sendable {
             }
             remaining -= 1
             return try reader.lengthPrefixedBytes("command", atMost: Limits.frameBytesMax)
+        }
+
+        /// Returns the next command if it is plain, and stays before it. The offsets refer to the
+        /// payload.
+        package func peekPlain() -> PlainWrite? {
+            var ahead = reader
+            guard remaining > 0, let range = try? ahead.field(atMost: Limits.frameBytesMax) else {
+                return nil
+            }
+            return PlainWrite(reader.bytes, in: range)
+        }
+
+        /// Passes the command that ``peekPlain()`` has returned.
+        package mutating func pass(_ write: PlainWrite) {
+            remaining -= 1
+            switch write.form {
+            case .put(_, let last), .transaction(let last): reader.offset = last.upperBound
+            }
         }
     }
 }
@@ -108,6 +124,11 @@ package struct CommandBatchBuilder: Sendable {
         }
         writer.lengthPrefixed(command)
         count += 1
+    }
+
+    /// Makes space for `count` first commands, which have `bytes` together.
+    package mutating func expect(_ count: Int, bytes: Int) {
+        if isEmpty { writer.reserve(CommandBatch.headerBytes + 4 * count + bytes) }
     }
 
     /// Appends a leader's steps as commands without a session. The caller bounds their number.

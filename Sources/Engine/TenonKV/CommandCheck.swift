@@ -72,16 +72,15 @@ extension StateMachine {
     package static func validate(
         _ command: Bytes, bounds: KeyInterval, from origin: CommandOrigin = .client
     ) throws(CommandRefusal) -> CheckedCommand {
+        var reads: [KeyRead] = []
+        if let session = checkPlain(command, in: bounds, addingReadsTo: &reads) {
+            return CheckedCommand(session: session, keysRead: reads)
+        }
         var reader = ByteReader(command)
         let header: CommandHeader
         let operation: Operation
         do throws(DecodingError) {
             header = try CommandHeader(from: &reader)
-            if header.kind == .transaction, command.count <= Limits.transactionBytesMax,
-                let checked = checkPlain(header, reader, in: bounds, origin)
-            {
-                return checked
-            }
             if header.kind == .prepare, command.count <= Limits.commandBytesMax,
                 let checked = AdjustingPrepare.read(reader, after: header)?.check(
                     header, in: bounds),
@@ -113,16 +112,27 @@ extension StateMachine {
         return checked
     }
 
-    /// Checks a ``PlainTransaction``. Returns nil for other transactions, and instead of a refusal.
-    private static func checkPlain(
-        _ header: CommandHeader, _ body: ByteReader, in bounds: KeyInterval, _ origin: CommandOrigin
-    ) -> CheckedCommand? {
-        guard let plain = PlainTransaction(body), plain.isInside(bounds),
-            (try? check(header, origin)) != nil
+    /// Checks a plain put or a ``PlainTransaction``, and adds the keys that it reads. Such a command
+    /// has no other fact of a ``CheckedCommand``.
+    ///
+    /// - Returns: the session; nil for other commands, and instead of a refusal.
+    package static func checkPlain(
+        _ command: Bytes, in bounds: KeyInterval, addingReadsTo reads: inout [KeyRead]
+    ) -> Session? {
+        guard let write = PlainWrite(command.storage, in: command.range),
+            write.session.sequence >= write.session.lowWaterMark,
+            command.count <= Limits.transactionBytesMax
         else { return nil }
-        var checked = CheckedCommand(session: header.session, keysRead: [])
-        plain.appendReads(to: &checked.keysRead)
-        return checked
+        switch write.form {
+        case .put(let key, _):
+            guard bounds.contains(Bytes(sharing: command.storage, in: key)) else { return nil }
+        case .transaction(let body):
+            guard let plain = PlainTransaction(ByteReader(command.storage, in: body)),
+                plain.isInside(bounds)
+            else { return nil }
+            plain.appendReads(to: &reads)
+        }
+        return write.session
     }
 
     private static func check(

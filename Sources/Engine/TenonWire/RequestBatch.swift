@@ -120,10 +120,16 @@ package struct RequestBatchBuilder: Sendable {
     }
 
     /// Whether a further request might not fit.
+    @inline(__always)
     package var isFull: Bool {
         count == RequestBatch.countMax
             || members.count + RequestBatch.prefixBytes + RequestBatch.payloadBytesMax
                 > RequestBatch.membersBytesMax
+    }
+
+    /// Moves the requests into a frame if a further request might not fit.
+    package mutating func finishIfFull(into writer: inout ByteWriter) {
+        if isFull { finish(into: &writer) }
     }
 
     /// Adds a request. `write` appends its payload.

@@ -167,21 +167,21 @@ public struct Keyspace: Sendable {
             let answer = try await client.loop.perform(
                 Call(work: .write(operation), route: route, deadline: deadline, context: context)
             ).get()
-            if let result = try Keyspace.outcome(of: operation, in: answer) { return result }
+            guard case .outcome(let outcome, let readPoint) = answer else {
+                throw answer.unexpectedAnswer
+            }
+            let point = Point(readPoint)
+            if try Keyspace.ends(operation, with: outcome, at: point) { return (outcome, point) }
             context = context?.next
         }
     }
 
-    /// Returns the outcome of a write; nil if the client must send it again as a new write.
-    private static func outcome(of operation: Operation, in answer: Answer) throws(TenonError)
-        -> (Outcome, Point)?
+    /// Whether an outcome ends its write. If not, the client must send it again as a new write.
+    private static func ends(_ operation: Operation, with outcome: Outcome, at point: Point)
+        throws(TenonError) -> Bool
     {
-        guard case .outcome(let outcome, let readPoint) = answer else {
-            throw answer.unexpectedAnswer
-        }
-        let point = Point(readPoint)
         switch outcome {
-        case .written, .deleted, .transaction, .upkeep: return (outcome, point)
+        case .written, .deleted, .transaction, .upkeep: return true
         case .conditionFailed(let current):
             throw TenonError(
                 .conditionFailed, .notApplied, "the condition does not hold",
@@ -198,11 +198,11 @@ public struct Keyspace: Sendable {
             // The tablet refuses a put or a delete only for its idempotency key, or if the
             // condition failed, and the answer had no space for the current value.
             let error = TenonError(refusal: reason)
-            if operation.isPutOrDelete, error.reason == nil { return nil }
+            if operation.isPutOrDelete, error.reason == nil { return false }
             throw error
         case .rangesDeleted: throw outcome.unexpectedAnswer
         case .voted, .declined:
-            if case .transaction = operation { return (outcome, point) }
+            if case .transaction = operation { return true }
             // A single vote does not show the end of a transaction, however often it is asked for.
             throw TenonError(
                 .invalid, .unknown,

@@ -32,7 +32,6 @@ struct ClosureRuns {
     func run<Result>(_ body: (TransactionScope) async throws -> Result) async throws
         -> (result: Result, version: Version?)
     {
-        var random = SeededGenerator(seed: keyspace.client.surroundings.next())
         var moment: Moment?
         for failures in 0... {
             let scope = TransactionScope(
@@ -62,6 +61,7 @@ struct ClosureRuns {
             case .outdated(let version): checked = version
             }
             Counter(label: "tenon_client_transaction_reruns_total").increment()
+            var random = SeededGenerator(seed: keyspace.client.surroundings.next())
             let pause = Self.pauses.pause(after: failures, &random)
             // A run that ends at the deadline would have an unknown outcome.
             guard keyspace.now + pause * 2 < deadline else { break }

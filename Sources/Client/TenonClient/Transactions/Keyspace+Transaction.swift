@@ -213,7 +213,12 @@ extension Keyspace {
             try check(item.key)
             try check(item.condition)
         }
-        for operation in transaction.allSteps { try check(operation) }
+        try check(transaction.then.span)
+        try check(transaction.else.span)
+    }
+
+    private static func check(_ steps: Span<Operation>) throws(TenonError) {
+        for place in steps.indices { try check(steps[place]) }
     }
 
     private static func check(lifetime: TimeSpan) throws(TenonError) {

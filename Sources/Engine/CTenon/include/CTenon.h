@@ -53,6 +53,9 @@ int ctenon_forbid_core_dumps(void);
 /// Whether the kernel may dump the memory of this process: 1 or 0.
 int ctenon_allows_core_dumps(void);
 
+/// Gives writable pages their memory at once. If the kernel cannot, each first write does so.
+void ctenon_populate(void *pages, size_t length);
+
 /// Lets malloc map blocks of `bytes` or more, and keep twice as many free bytes in a heap's end.
 void ctenon_bound_free_memory(int bytes);
 

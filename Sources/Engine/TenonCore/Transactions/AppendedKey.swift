@@ -108,5 +108,5 @@ extension Operation {
 
 extension Transaction {
     /// Whether a step of either list appends.
-    package var appends: Bool { allSteps.contains { $0.kind == .append } }
+    package var appends: Bool { hasStep(of: .append) }
 }

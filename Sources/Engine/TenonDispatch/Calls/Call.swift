@@ -59,36 +59,16 @@ package struct Call: Sendable {
     /// The kind of ``RequestBatch`` that the request can join; nil if it travels alone.
     package let batchKind: RequestBatch.Kind?
 
-    /// The largest content of a request in a batch, in bytes. The rest of a payload is for the session.
-    private static var batchedBytesMax: Int { RequestBatch.payloadBytesMax - 128 }
-
     package init(work: Work, route: Route, deadline: Instant, context: CallContext? = nil) {
-        /// A trace belongs to a single request.
-        func batch(_ kind: RequestBatch.Kind, bytes: Int) -> RequestBatch.Kind? {
-            let isTraced = context.map { $0.trace != .none } ?? false
-            return bytes <= Call.batchedBytesMax && !isTraced ? kind : nil
-        }
-        switch work {
-        case .ask(.get(let key, .none, .none)):
-            (answers, isWrite, kind, byteCount, mayBeStale) = (.value, false, .get, 64, false)
-            batchKind = batch(.gets, bytes: key.count)
-        case .write(.put(let key, let value, let condition)):
-            let bytes = key.count + value.count
-            (answers, isWrite, kind, byteCount, mayBeStale) = (.outcome, true, .put, bytes, false)
-            batchKind = batch(.puts, bytes: bytes + condition.byteCount)
-        case .write(.transaction(let steps)):
-            (answers, isWrite, kind, mayBeStale) = (.outcome, true, .txn, false)
-            byteCount = steps.byteCount
-            batchKind = batch(.transactions, bytes: byteCount)
-        case .write(.step(.prepare(let prepare))):
-            (answers, isWrite, kind, mayBeStale) = (.outcome, true, .txn, false)
-            byteCount = prepare.part.byteCount
-            let listBytes = 16 * prepare.participants.count + 2 * prepare.places.count
-            batchKind = batch(.transactions, bytes: byteCount + listBytes)
-        default:
-            (answers, isWrite, batchKind) = (work.answers, work.isWrite, nil)
-            (kind, byteCount, mayBeStale) = (work.kind, work.byteCount, work.mayBeStale)
-        }
+        let facts = CallFacts(of: work)
+        // A trace belongs to a single request.
+        let isTraced = context.map { $0.trace != .none } ?? false
+        answers = facts.answers
+        isWrite = facts.isWrite
+        kind = facts.kind
+        byteCount = facts.byteCount
+        mayBeStale = facts.mayBeStale
+        batchKind = isTraced ? nil : facts.batchKind
         self.context = context
         self.work = work
         self.route = route
@@ -106,100 +86,6 @@ package struct Call: Sendable {
     /// Releases the keys and values of a call that has ended.
     fileprivate mutating func vacate() {
         (work, route, context) = (.ask(.describe), .anywhere, nil)
-    }
-}
-
-extension Call.Work {
-    fileprivate var mayBeStale: Bool {
-        if case .ask(let body) = self { body.staleness != .none } else { false }
-    }
-
-    fileprivate var isWrite: Bool {
-        switch self {
-        case .write, .ask(.direct), .ask(.injectFault), .ask(.clearFaults), .ask(.acceptClock):
-            true
-        case .ask: false
-        }
-    }
-
-    fileprivate var kind: RequestKind {
-        switch self {
-        case .write(.put): .put
-        case .write(.delete): .delete
-        case .write(.deleteRange): .deleteRange
-        case .write: .txn
-        case .ask(let body): RequestKind(body)
-        }
-    }
-
-    fileprivate var byteCount: Int {
-        switch self {
-        case .write(let operation): operation.steps?.byteCount ?? 64
-        case .ask(.getMany(let keys, _, _)): keys.reduce(0) { $0 + $1.count }
-        case .ask(.cut(let cut)): cut.keys.reduce(64) { $0 + $1.count }
-        case .ask: 64
-        }
-    }
-}
-
-/// A set of answer kinds, with one bit for each kind. A refusal has no bit, because it fits every
-/// request.
-struct AnswerKinds: OptionSet {
-    let rawValue: UInt16
-
-    static let outcome = AnswerKinds(rawValue: 1)
-    static let value = AnswerKinds(rawValue: 2)
-    static let values = AnswerKinds(rawValue: 4)
-    static let page = AnswerKinds(rawValue: 8)
-    static let directory = AnswerKinds(rawValue: 16)
-    static let status = AnswerKinds(rawValue: 32)
-    static let done = AnswerKinds(rawValue: 64)
-    static let document = AnswerKinds(rawValue: 128)
-    static let changes = AnswerKinds(rawValue: 256)
-
-    /// Whether the kind of `answer` fits the request. Any other kind violates the protocol.
-    func accept(_ answer: Answer) -> Bool { isSuperset(of: answer.kind) }
-}
-
-extension Call.Work {
-    /// The kinds of answers that fit this request.
-    fileprivate var answers: AnswerKinds {
-        switch self {
-        case .write: .outcome
-        case .ask(.get): .value
-        case .ask(.getMany): .values
-        case .ask(.scan): .page
-        case .ask(.watch): .changes
-        case .ask(.describe): .directory
-        case .ask(.status): .status
-        case .ask(.keys), .ask(.cut): .document
-        case .ask(.accessReport), .ask(.security), .ask(.monitor), .ask(.backup), .ask(.lifetime):
-            .document
-        case .ask(.transferLeadership), .ask(.injectFault), .ask(.clearFaults), .ask(.acceptClock):
-            .done
-        case .ask(.contentDigest), .ask(.compact), .ask(.direct): [.done, .outcome]
-        // The client never sends this case. It sends writes as ``write(_:)``, which gets its
-        // session later.
-        case .ask(.write): []
-        }
-    }
-}
-
-extension Answer {
-    /// The kind of this answer; empty for a refusal.
-    fileprivate var kind: AnswerKinds {
-        switch self {
-        case .outcome: .outcome
-        case .value: .value
-        case .values: .values
-        case .page: .page
-        case .changes: .changes
-        case .directory: .directory
-        case .status: .status
-        case .done: .done
-        case .document: .document
-        case .refusal: []
-        }
     }
 }
 
@@ -295,42 +181,5 @@ struct PendingCall {
         answerBytes = (0, 0)
         if !asked.isEmpty { asked = [] }
         if !carriers.isEmpty { carriers = [] }
-    }
-}
-
-extension Transaction {
-    /// An upper bound of the size of the encoded command, in bytes.
-    package var byteCount: Int {
-        let ranges = scanned.reduce(0) { $0 + 32 + $1.lower.count + ($1.upper?.count ?? 0) }
-        return conditions.reduce(16 + ranges) { $0 + 16 + $1.key.count + $1.condition.byteCount }
-            + then.reduce(0) { $0 + $1.byteCount } + `else`.reduce(0) { $0 + $1.byteCount }
-    }
-}
-
-extension Condition {
-    /// An upper bound of the encoded size, in bytes.
-    package var byteCount: Int {
-        if case .value(let value) = self { return 16 + value.count }
-        return 16
-    }
-}
-
-extension Operation {
-    /// An upper bound of the encoded size, in bytes.
-    package var byteCount: Int {
-        switch self {
-        case .put(let key, let value, let condition):
-            32 + key.count + value.count + condition.byteCount
-        case .delete(let key, let condition): 32 + key.count + condition.byteCount
-        case .deleteRange(let from, let to): 32 + from.count + (to?.count ?? 0)
-        case .transaction(let transaction): 64 + transaction.byteCount
-        case .get(let key): 32 + key.count
-        case .putExpiring(let key, let value, _): 32 + key.count + value.count
-        case .append(let key, let value): 32 + key.template.count + value.count
-        case .add(let addition): (addition.mayExpire ? 42 : 32) + addition.key.count
-        case .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest, .expire,
-            .step:
-            32
-        }
     }
 }

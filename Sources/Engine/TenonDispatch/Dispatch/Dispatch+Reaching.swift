@@ -7,9 +7,12 @@ extension Dispatch {
     private static let linksOpenedMax = 16
 
     /// Returns the link to a node. A link to a member of the newest directory comes first.
+    @inline(__always)
     func link(of node: NodeID) -> Int? {
-        links.firstIndex { $0.node == node && $0.isChosen }
-            ?? links.firstIndex { $0.node == node && !$0.isTunnel }
+        for link in links.indices where links[link].isChosen && links[link].node == node {
+            return link
+        }
+        return links.firstIndex { $0.node == node && !$0.isTunnel }
     }
 
     /// Opens a link, unless the link is open, is being opened, or pauses after a failure.

@@ -247,6 +247,7 @@ extension Dispatch {
     }
 
     /// Returns the step to ``Call/firstLink``; nil without such a link, or if its node is silent.
+    @inline(__always)
     private func firstTarget(of slot: Int, tablet tabletIndex: Int, _ now: Instant) -> Target? {
         guard let link = pending[slot].call.firstLink, links[link].isUsable(at: now),
             !links[link].isSuspected
@@ -309,6 +310,8 @@ extension Dispatch {
         return .link(link, header(deadline, tablet: nil, now))
     }
 
+    /// Inlined, because a call would copy the whole state.
+    @inline(__always)
     private func header(
         _ deadline: Instant, tablet tabletIndex: Int?, _ now: Instant
     ) -> RequestHeader {

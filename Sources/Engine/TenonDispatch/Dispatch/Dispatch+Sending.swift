@@ -18,13 +18,17 @@ extension Dispatch {
         case .write(let operation):
             guard let session = pending[slot].call.context?.session ?? ownSession(slot, at: now)
             else { return }
-            var command = Command(operation: operation, session: session)
+            var signature: Bytes?
             if !routes.signedKeyspaces.isEmpty, let name = routes.signedKeyspaces[header.keyspace] {
-                command.taggedFields = sign?(operation, session, name, cluster)
+                signature = sign?(operation, session, name, cluster)
             }
-            if let batch, case .none = command.taggedFields {
-                links[link].outbox.batch(id, batch, header) { command.encode(to: &$0) }
+            if let batch, case .none = signature {
+                links[link].outbox.batch(id, batch, header) {
+                    Command.encode(operation, session, to: &$0)
+                }
             } else {
+                let command = Command(
+                    operation: operation, session: session, taggedFields: signature)
                 links[link].outbox.finishWrites(for: header.tablet)
                 links[link].outbox.frames.frame(.request, id: id) { writer in
                     Request.encode(write: command, header: header, to: &writer)

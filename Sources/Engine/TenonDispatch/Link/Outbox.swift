@@ -25,7 +25,7 @@ struct Outbox {
     ) {
         let place = openBatch(kind, header)
         batches[place].append(id, timeoutMilliseconds: header.timeoutMilliseconds, write)
-        if batches[place].isFull { batches[place].finish(into: &frames) }
+        batches[place].finishIfFull(into: &frames)
     }
 
     private mutating func openBatch(_ kind: RequestBatch.Kind, _ header: RequestHeader) -> Int {

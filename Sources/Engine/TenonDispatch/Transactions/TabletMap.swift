@@ -29,16 +29,15 @@ package struct TabletMap: Sendable {
 
     /// Returns the tablet that has all keys and ranges of a transaction; nil if there is none.
     package func onlyHolder(of transaction: Transaction) -> Participant? {
-        let steps = transaction.allSteps
-        guard
-            let first = transaction.conditions.first?.key ?? transaction.scanned.first?.lower
-                ?? steps.first?.lowestKey,
+        guard let first = transaction.firstKey,
             let index = tablets.index(in: keyspace, holding: first)
         else { return nil }
-        let keys = tablets[index].keys
+        let keys = KeyInterval(lower: tablets[index].lower, upper: tablets[index].upper)
+        // Most keyspaces have a single tablet.
+        if keys.lower.isEmpty, case nil = keys.upper { return participant(at: index) }
         for condition in transaction.conditions where !keys.contains(condition.key) { return nil }
         for range in transaction.scanned where range.clipped(to: keys) != range { return nil }
-        for step in steps {
+        for step in transaction.allSteps {
             if let key = step.key {
                 guard keys.contains(key) else { return nil }
             } else if let range = step.deletedRange {
@@ -62,6 +61,14 @@ package struct TabletMap: Sendable {
 
     private func participant(at index: Int) -> Participant {
         Participant(tablet: tablets[index].id, generation: tablets[index].generation)
+    }
+}
+
+extension Transaction {
+    fileprivate var firstKey: Bytes? {
+        if !conditions.isEmpty { return conditions[0].key }
+        if !scanned.isEmpty { return scanned[0].lower }
+        return then.isEmpty ? `else`.first?.lowestKey : then.span[0].lowestKey
     }
 }
 

@@ -22,6 +22,12 @@ struct PausedEntry {
     var version: Timestamp
     /// The version of the entry's last command.
     let last: Timestamp
+
+    /// Removes and returns the next command; nil after the last one.
+    mutating func takeCommand() throws(DecodingError) -> Bytes? {
+        if let paused = command.take() { return paused }
+        return try rest.next()
+    }
 }
 
 /// The reads and outcomes of one entry while its commands run.

@@ -33,7 +33,9 @@ package struct KeyRead: Hashable, Sendable {
         var reads: [KeyRead] = []
         do throws(DecodingError) {
             var commands = try CommandBatch(payload: entry.payload).commandReaders()
-            while let command = try commands.next() {
+            while true {
+                commands.passPlainWrites(in: entry.payload, addingReadsTo: &reads)
+                guard let command = try commands.next() else { break }
                 var reader = ByteReader(command)
                 let header = try CommandHeader(from: &reader)
                 let isPart = header.kind == .prepare
@@ -132,6 +134,21 @@ package struct KeyRead: Hashable, Sendable {
         case .merge, .deleteRange, .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
             .contentDigest, .add, .addExpiring, .putExpiring, .commit, .abort, .refuse, .forget:
             return false
+        }
+    }
+}
+
+extension CommandBatch.Commands {
+    /// Passes the next commands while they are plain puts or ``PlainTransaction``s.
+    fileprivate mutating func passPlainWrites(
+        in payload: [UInt8], addingReadsTo reads: inout [KeyRead]
+    ) {
+        while let write = peekPlain() {
+            if case .transaction(let body) = write.form {
+                guard let plain = PlainTransaction(ByteReader(payload, in: body)) else { return }
+                plain.appendReads(to: &reads)
+            }
+            pass(write)
         }
     }
 }

@@ -8,17 +8,37 @@ internal import TenonStore
 /// allocates nothing. This type is only a shortcut for the successful case. In every other case it
 /// returns nil without any effect, and the caller decodes a ``Transaction``.
 struct PlainTransaction {
-    private enum Action {
-        /// The place of an encoded condition.
-        case check(Range<Int>)
-        case put(Range<Int>)
-        case add(Int64, lowest: Int64, highest: Int64, returnsSum: Bool)
+    private enum Action: UInt8 {
+        case check, put, add, adjust
     }
 
+    /// A step has 16 bytes, because each pass over the steps copies them.
     private struct Step {
-        var key = 0..<0
-        var action = Action.put(0..<0)
+        var action = Action.put
+        private var keyStart: UInt32 = 0
+        private var keyEnd: UInt32 = 0
+        private var end: UInt32 = 0
+
+        init() {}
+
+        init(_ action: Action, key: Range<Int>, end: Int) {
+            self.action = action
+            keyStart = UInt32(key.lowerBound)
+            keyEnd = UInt32(key.upperBound)
+            self.end = UInt32(end)
+        }
+
+        var key: Range<Int> { Int(keyStart)..<Int(keyEnd) }
+        /// The place of the condition, or of the amount and the bounds.
+        var argument: Range<Int> { Int(keyEnd)..<Int(end) }
+        /// The place of a put's value, behind its length.
+        var value: Range<Int> { Int(keyEnd) + 4..<Int(end) }
     }
+
+    /// The size of the amount and the bounds of an addition.
+    private static let additionBytes = 24
+    /// The approximate memory of a write beside its key and value.
+    private static let writeBytes = 64
 
     private typealias PerStep<Element> = InlineArray<8, Element>
 
@@ -53,7 +73,7 @@ struct PlainTransaction {
         for place in 0..<conditionCount {
             let key = try reader.field(atMost: Limits.keyBytesMax)
             _ = try Condition(from: &reader)
-            steps[place] = Step(key: key, action: .check(key.upperBound..<reader.position))
+            steps[place] = Step(.check, key: key, end: reader.position)
         }
         count = conditionCount + Int(try reader.uint32())
         guard count <= steps.count else { return false }
@@ -68,19 +88,18 @@ struct PlainTransaction {
         return try reader.uint32() == 0 && reader.remaining == placeBytes
     }
 
+    @inline(__always)
     private static func write(from reader: inout ByteReader) throws(DecodingError) -> Step? {
-        guard let kind = CommandKind(rawValue: try reader.uint8()) else { return nil }
-        if kind == .put, try reader.uint8() == 0 {
-            return Step(
-                key: try reader.field(atMost: Limits.keyBytesMax),
-                action: .put(try reader.field(atMost: Limits.valueBytesMax)))
+        let kind = try reader.uint8()
+        if kind == CommandKind.put.rawValue, try reader.uint8() == 0 {
+            let key = try reader.field(atMost: Limits.keyBytesMax)
+            return Step(.put, key: key, end: try reader.field(atMost: Limits.valueBytesMax).endIndex)
         }
-        guard kind == .add || kind == .adjust else { return nil }
-        return Step(
-            key: try reader.field(atMost: Limits.keyBytesMax),
-            action: .add(
-                try reader.integer(Int64.self), lowest: try reader.integer(Int64.self),
-                highest: try reader.integer(Int64.self), returnsSum: kind == .add))
+        let returnsSum = kind == CommandKind.add.rawValue
+        guard returnsSum || kind == CommandKind.adjust.rawValue else { return nil }
+        let key = try reader.field(atMost: Limits.keyBytesMax)
+        try reader.skip(additionBytes)
+        return Step(returnsSum ? .add : .adjust, key: key, end: reader.position)
     }
 
     private func areEqual(_ one: Range<Int>, _ other: Range<Int>) -> Bool {
@@ -103,17 +122,19 @@ struct PlainTransaction {
 
     /// Whether all keys lie in `bounds`.
     func isInside(_ bounds: KeyInterval) -> Bool {
-        (0..<count).allSatisfy { bounds.contains(key($0)) }
+        for place in 0..<count where !bounds.contains(key(place)) { return false }
+        return true
     }
 
     /// Appends the keys that the transaction reads.
     func appendReads(to reads: inout [KeyRead]) {
         if reads.isEmpty { reads.reserveCapacity(count) }
         for place in 0..<count {
-            switch steps[place].action {
-            case .check(let range):
-                reads.append(KeyRead(key(place), for: .version, if: condition(in: range)))
-            case .add: reads.append(KeyRead(key(place), for: .answer))
+            let step = steps[place]
+            switch step.action {
+            case .check:
+                reads.append(KeyRead(key(place), for: .version, if: condition(in: step.argument)))
+            case .add, .adjust: reads.append(KeyRead(key(place), for: .answer))
             case .put: if isPart { reads.append(KeyRead(locking: key(place))) }
             }
         }
@@ -123,62 +144,75 @@ struct PlainTransaction {
 
     /// Runs the transaction if it succeeds. The caller has checked
     /// ``StateMachine/allowsPlainTransaction(_:)``.
-    func apply(to machine: StateMachine, at version: Timestamp, _ run: inout EntryRun) -> Outcome? {
+    func apply(
+        to machine: StateMachine, within bounds: KeyInterval, at version: Timestamp,
+        _ run: inout EntryRun
+    ) -> Outcome? {
         let answerBytes = count * Addition.textBytesMax
-        guard isInside(machine.bounds), run.hasRoom(forAnswerOf: answerBytes),
+        guard isInside(bounds), run.hasRoom(forAnswerOf: answerBytes),
             case nil = machine.refusal(ofAnswers: answerBytes, run),
             !machine.expiries.mayExist || !readsExpiringKey(in: machine.store, run.reads),
             let sums = sums(in: machine.store, run.reads)
         else { return nil }
-        let before = machine.store.memtableBytes
         if run.written.count != count - conditionCount {
             run.written = (conditionCount..<count).map { _ in .written }
         }
         var results = run.written
         for place in conditionCount..<count {
-            switch steps[place].action {
-            case .check: break
-            case .put(let value):
-                machine.write(key(place), Bytes(sharing: buffer, in: value), at: version)
-            case .add(_, _, _, let returnsSum):
-                let sum = Addition.text(of: sums[place], reusing: &run.digits)
-                machine.write(key(place), sum, at: version)
-                guard returnsSum else { break }
-                let stored = StoredValue(bytes: sum.compacted(), version: version)
-                results[place - conditionCount] = .value(stored)
-            }
+            let step = steps[place]
+            let value =
+                step.action == .put
+                ? Bytes(sharing: buffer, in: step.value)
+                : Addition.text(of: sums[place], reusing: &run.digits)
+            machine.write(key(place), value, at: version)
+            run.workBytes += Self.writeBytes + step.key.count + value.count
+            guard step.action == .add else { continue }
+            let stored = StoredValue(bytes: value.compacted(), version: version)
+            results[place - conditionCount] = .value(stored)
         }
-        run.workBytes += machine.store.memtableBytes - before
         return .transaction(version: version, succeeded: true, results: results)
     }
 
     /// Whether a key that the transaction reads has an expiry, which may be due (Rule S12).
     private func readsExpiringKey(in store: Store, _ reads: ReadSet) -> Bool {
         (0..<count).contains { place in
-            if case .put = steps[place].action { return false }
-            return reads.lifetimeRow(of: key(place), in: store).expiry != nil
+            steps[place].action != .put
+                && reads.lifetimeRow(of: key(place), in: store).expiry != nil
         }
     }
 
     /// Returns the sums of the additions; nil if a condition or an addition fails.
+    @inline(__always)
     private func sums(in store: Store, _ reads: ReadSet) -> PerStep<Int64>? {
         var sums = PerStep<Int64>(repeating: 0)
         for place in 0..<count {
-            switch steps[place].action {
+            let step = steps[place]
+            switch step.action {
             case .put: break
-            case .check(let range):
-                let wanted = condition(in: range)
+            case .check:
+                let wanted = condition(in: step.argument)
                 let value = reads.value(
                     of: key(place), withBytesIf: wanted.comparedCount, in: store)
                 guard wanted.holds(ofNewest: value) else { return nil }
-            case .add(let amount, let lowest, let highest, _):
-                guard let number = reads.number(of: key(place), in: store) else { return nil }
-                let (sum, overflow) = number.addingReportingOverflow(amount)
-                guard !overflow, sum >= lowest, sum <= highest else { return nil }
+            case .add, .adjust:
+                guard let number = reads.number(of: key(place), in: store),
+                    let sum = try? sum(of: number, andAdditionAt: step.argument)
+                else { return nil }
                 sums[place] = sum
             }
         }
         return sums
+    }
+
+    /// Returns nil if the sum is out of bounds.
+    @inline(__always)
+    private func sum(of number: Int64, andAdditionAt range: Range<Int>) throws(DecodingError)
+        -> Int64?
+    {
+        var reader = ByteReader(buffer, in: range)
+        let (sum, overflow) = number.addingReportingOverflow(try reader.integer(Int64.self))
+        let (lowest, highest) = (try reader.integer(Int64.self), try reader.integer(Int64.self))
+        return !overflow && sum >= lowest && sum <= highest ? sum : nil
     }
 }
 
@@ -187,16 +221,5 @@ extension StateMachine {
     func allowsPlainTransaction(_ run: EntryRun) -> Bool {
         !hasOpenTransactions && transactions.sums.isEmpty && run.terms.isEmpty && rules.checksBounds
             && rules.allowsEmptyAnswersInFullEntry
-    }
-}
-
-extension ByteReader {
-    /// Skips a length and that many bytes. Returns the place of these bytes in the buffer.
-    @inline(__always)
-    fileprivate mutating func field(atMost bound: Int) throws(DecodingError) -> Range<Int> {
-        let count = Int(try uint32())
-        guard count <= bound else { throw .tooLong(field: "step", count: count, bound: bound) }
-        try skip(count)
-        return position - count..<position
     }
 }

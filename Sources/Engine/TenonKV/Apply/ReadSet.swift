@@ -62,7 +62,9 @@ package final class ReadSet {
     /// The first keys of the reads.
     var upcomingKeys: UpcomingKeys {
         var keys = UpcomingKeys(expecting: count)
-        for read in reads where !keys.isFull { keys.add(read: read.key) }
+        let all = reads
+        let span = all.span
+        for place in span.indices where !keys.isFull { keys.add(read: span[place].key) }
         return keys
     }
 
@@ -80,9 +82,9 @@ package final class ReadSet {
         precondition(
             begun == count && other.begun == other.count && other.unfinished.isEmpty,
             "a union after \(begun) of \(count), and \(other.begun) of \(other.count) reads")
-        reads += other.reads
+        if reads.isEmpty { reads = other.reads } else { reads += other.reads }
         begun = reads.count
-        facts.formUnion(other.facts)
+        if facts.isEmpty { facts = other.facts } else { facts.formUnion(other.facts) }
         if let theirs = other.flush { flush = min(flush ?? theirs, theirs) }
         bytes += other.bytes
         answerBytes += other.answerBytes

@@ -173,6 +173,7 @@ struct SessionTable {
     }
 
     /// A table full of future writes would raise its floor above all present ones (Rule Q6).
+    @inline(__always)
     private func isTooEarly(_ session: Session, at version: Timestamp, limitsLead: Bool) -> Bool {
         if session.firstIssue > version.later(by: bounds.sessionAheadMax) { return true }
         return limitsLead && isCrowded && !isPlanted(.sessionsUnshared)
@@ -398,14 +399,8 @@ struct SessionTable {
     }
 
     /// Inserts a record in the order of sequence numbers.
-    mutating func insert(_ record: Record, client slot: Int) {
+    mutating func insert(_ record: consuming Record, client slot: Int) {
         let place = clients[slot].place(of: record.sequence)
-        if place == clients[slot].records.count {
-            // The common case: an append is several times cheaper than an insertion.
-            clients[slot].records.append(record)
-        } else {
-            clients[slot].records.insert(record, at: place)
-        }
         recordCount += 1
         recordBytes += record.bytes
         clients[slot].bytes += record.bytes
@@ -414,6 +409,12 @@ struct SessionTable {
             SessionAge(
                 time: record.firstIssue, high: record.version.rawValue,
                 low: record.sequence.rawValue, slot: slot))
+        if place == clients[slot].records.count {
+            // The common case: an append is several times cheaper than an insertion.
+            clients[slot].records.append(record)
+        } else {
+            clients[slot].records.insert(record, at: place)
+        }
         // The heap is rebuilt when most elements are dead, so each push pays a constant share.
         if recordAges.count > 2 * recordCount + 1_024 {
             var ages = exchange(&recordAges, with: Heap<SessionAge>())

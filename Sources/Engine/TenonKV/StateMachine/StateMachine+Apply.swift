@@ -55,7 +55,7 @@ extension StateMachine {
         let batch = try checkedBatch(entry)
         logic = batch.clusterVersion
         sessions.advance(to: batch.base)
-        prefetchKeys(of: batch, reading: reads)
+        prefetchKeys(of: batch, in: entry.payload, reading: reads)
         var run = EntryRun(reads: reads)
         run.reserve(batch.count)
         return PausedEntry(
@@ -96,17 +96,15 @@ extension StateMachine {
         -> Bool
     {
         do throws(DecodingError) {
-            var next = place.command
-            if next == nil { next = try place.rest.next() }
-            while let command = next {
+            while true {
+                if case nil = place.command { applyPlainWrites(in: entry.payload, from: &place) }
+                guard let command = try place.takeCommand() else { return true }
                 guard try applyCommand(command, at: place.version, &place.run) else {
                     place.command = command
                     return false
                 }
                 place.version = place.version.advanced(by: 1)
-                next = try place.rest.next()
             }
-            return true
         } catch {
             throw .corruptEntry(at: entry.index, error)
         }
@@ -226,7 +224,8 @@ extension StateMachine {
         default:
             guard run.hasRoom() else { return nil }
             if header.kind == .transaction, takesShortcuts, allowsPlainTransaction(run),
-                let done = PlainTransaction(reader)?.apply(to: self, at: version, &run)
+                let done = PlainTransaction(reader)?
+                    .apply(to: self, within: bounds, at: version, &run)
             {
                 return done
             }

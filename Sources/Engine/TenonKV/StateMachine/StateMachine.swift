@@ -120,8 +120,8 @@ package final class StateMachine {
     var flushedBounds: KeyInterval?
     /// The error that stopped the tablet; nil while the tablet works.
     var failure: KVError?
-    /// Whether ``PlainTransaction`` and ``AdjustingPrepare`` may run. They have no influence on the
-    /// state, which a test checks by turning them off.
+    /// Whether the shortcuts ``PlainWrite``, ``PlainTransaction`` and ``AdjustingPrepare`` may run.
+    /// They have no influence on the state, which a test checks by turning them off.
     var takesShortcuts = true
 
     /// Restores the state machine from the last flush of `store`, or creates an empty one. Waits

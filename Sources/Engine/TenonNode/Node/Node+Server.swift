@@ -40,7 +40,10 @@ extension Node {
     }
 
     /// Notes the share of its processor time that the node has used in about the last second.
-    package func observe(busyPercent: Int) { requests.loads.busyPercent = busyPercent }
+    package func observe(busyPercent: Int) {
+        requests.loads.busyPercent = busyPercent
+        loop.isFull = requests.loads.isFull
+    }
 
     /// Replaces the server's warnings in the status, for example about certificates.
     package func setServerWarnings(_ warnings: [NodeWarning]) {

@@ -54,19 +54,27 @@ struct WholeBatch: Arrival {
         let bounds = tablet.bounds
         for member in batch.members {
             let command = batch.body[member.payload]
-            guard let checked = try? StateMachine.validate(command, bounds: bounds) else {
-                throw .divided
+            if !reads.append(ifPlain: command, in: bounds) {
+                reads.append(try check(command, for: tablet, requests))
             }
-            // The audit log records each range deletion.
-            try require(!checked.deletesRange || isPlanted(.batchHidesRangeDeletion))
-            try require(!checked.keepsLifetime || tablet.adoptionRefusal(of: checked) == nil)
-            if !checked.participants.isEmpty {
-                try require(
-                    requests.participantRefusal(of: checked.participants, on: tablet) == nil)
-            }
-            reads.append(checked.keysRead)
             if isPlanted(.batchChecksFirstPut) { return }
         }
+    }
+
+    /// Returns the keys that the command reads.
+    private func check(_ command: Bytes, for tablet: Tablet, _ requests: ClientRequests)
+        throws(Stop) -> [KeyRead]
+    {
+        guard let checked = try? StateMachine.validate(command, bounds: tablet.bounds) else {
+            throw .divided
+        }
+        // The audit log records each range deletion.
+        try require(!checked.deletesRange || isPlanted(.batchHidesRangeDeletion))
+        try require(!checked.keepsLifetime || tablet.adoptionRefusal(of: checked) == nil)
+        if !checked.participants.isEmpty {
+            try require(requests.participantRefusal(of: checked.participants, on: tablet) == nil)
+        }
+        return checked.keysRead
     }
 
     func checkSpace(of tablet: Tablet, _ requests: ClientRequests) throws(Stop) {

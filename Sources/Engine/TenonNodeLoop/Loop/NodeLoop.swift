@@ -20,6 +20,8 @@ package final class NodeLoop {
     package var folderKeys: FolderKeys?
     /// Whether a graceful stop is under way.
     package var isStopping = false
+    /// Whether the node has lately used nearly all its processor time.
+    package var isFull = false
     package var generator: SeededGenerator
 
     package var log: LogQueue

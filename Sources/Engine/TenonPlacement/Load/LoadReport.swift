@@ -67,6 +67,8 @@ package struct LoadReport: Hashable, Sendable {
     /// The ``busyPercent`` from which a node needs the borders of its tablets. Two nodes below this
     /// share are not full together.
     package static let workingPercent = 35
+    /// The ``busyPercent`` from which a node is full.
+    package static let fullPercent = 80
 
     /// The busiest tablets.
     package var tablets: [Tablet]

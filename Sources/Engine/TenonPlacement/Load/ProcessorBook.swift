@@ -2,8 +2,7 @@ import TenonCore
 
 /// The use of the nodes' processors, from their last reports. A node without a report is idle.
 struct ProcessorBook: Sendable {
-    /// The share from which a node is full, and the share below which it is no longer full.
-    private static let fullPercent = 80
+    /// The share below which a full node is no longer full.
     private static let relievedPercent = 65
 
     private struct Use: Sendable {
@@ -17,7 +16,7 @@ struct ProcessorBook: Sendable {
     /// Takes the ``LoadReport/busyPercent`` of a node.
     mutating func take(_ percent: Int, from node: NodeID, now: Instant) {
         var since = uses[node]?.fullSince
-        if percent >= ProcessorBook.fullPercent { since = since ?? now }
+        if percent >= LoadReport.fullPercent { since = since ?? now }
         if percent < ProcessorBook.relievedPercent { since = nil }
         uses[node] = Use(percent: percent, reportedAt: now, fullSince: since)
     }

@@ -18,6 +18,8 @@ package struct LoadReporter {
     /// The share of its processor time that the node has used lately. Only the server can measure
     /// it.
     package var busyPercent = 0
+    /// Whether the node lacks processor time.
+    package var isFull: Bool { busyPercent >= LoadReport.fullPercent }
     /// The tablets that have a meter.
     private var metered: Set<TabletID> = []
     private var nextReport = Instant.zero

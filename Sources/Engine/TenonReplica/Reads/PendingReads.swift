@@ -111,7 +111,9 @@ package struct PendingRead {
 ///                                                                       ▲     │ takeServable()
 ///                                 enqueue() of stale and held reads ────┘     ▼
 ///                                                                 answered, or awaitingBlocks
-struct PendingReads {
+///
+/// Not copyable, because the compiler would copy all stages for each question.
+struct PendingReads: ~Copyable {
     /// Reads that move through the stages together, without a copy.
     private typealias Batch = FIFO<PendingRead>
     /// The most reads for which ``spare`` keeps memory.

@@ -17,6 +17,8 @@ package struct Turn {
     let slack: TimeSpan
     /// The version of the node's access rules.
     let rulesVersion: Timestamp
+    /// Whether the node lacks processor time.
+    let isFull: Bool
     let loop: NodeLoop
 
     /// Collects the facts of a turn that has read its time.
@@ -30,6 +32,7 @@ package struct Turn {
         self.roundTrips = roundTrips
         self.slack = slack
         self.rulesVersion = rulesVersion
+        isFull = loop.isFull
         self.loop = loop
     }
 }
@@ -134,6 +137,7 @@ extension Tablet {
         }
         times.lastTurn = now
         times.agreed = turn.time
+        beginPace(isNodeFull: turn.isFull, now: now)
 
         // Writes that have waited come first, so that they share the entry of this turn.
         continueTransactions(now: now, into: &output)

@@ -1,6 +1,6 @@
 import TenonCore
 
-/// Lets the prepares and the commits of a busy leader share their rounds of replication.
+/// Lets the writes, prepares and commits of a busy leader share their rounds of replication.
 ///
 /// A round costs each replica messages, a log record and a visit, however few commands it has. So
 /// new writes wait for the commit of the previous round, and steps wait for new writes. No outcome
@@ -30,14 +30,16 @@ struct ProposalPace {
 
     /// The latest end of the present wait; nil if the leader proposes at once.
     private(set) var until: Instant?
+    /// Whether the node lacks processor time. Its leaders then count as busy.
+    var isNodeFull = false
 
     var isWaiting: Bool { until != nil }
 
     /// Begins, continues or ends the wait.
     mutating func follow(_ facts: Facts, now: Instant) {
+        let isBusy = facts.transactionCount >= Self.busyMin || isNodeFull && facts.draftBytes > 0
         let mayWait =
-            facts.transactionCount >= Self.busyMin && facts.isNear && !facts.areLocksAwaited
-            && facts.draftBytes < Self.bulkBytes
+            isBusy && facts.isNear && !facts.areLocksAwaited && facts.draftBytes < Self.bulkBytes
         let wantsWait = facts.draftBytes > 0 ? facts.isReplicating : facts.hasSteps
         let end = until ?? now + Self.waitMax
         until = mayWait && wantsWait && now < end ? end : nil

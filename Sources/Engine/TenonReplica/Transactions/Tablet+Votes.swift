@@ -103,6 +103,14 @@ extension Tablet {
         }
     }
 
+    /// Lets the new writes of a full node wait for the last round. ``continueTransactions(now:into:)``
+    /// ends the wait.
+    func beginPace(isNodeFull: Bool, now: Instant) {
+        transactions.pace.isNodeFull = isNodeFull
+        guard isNodeFull, isDraftDue, case .some = transactions.lead else { return }
+        transactions.pace.follow(factsForPace, now: now)
+    }
+
     private var factsForPace: ProposalPace.Facts {
         ProposalPace.Facts(
             transactionCount: transactions.lead?.votes.count ?? 0,

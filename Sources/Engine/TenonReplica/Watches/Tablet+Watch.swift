@@ -120,7 +120,7 @@ extension Tablet {
 
     /// Runs the next steps of the scans for requests that are behind.
     func continueCatchUps(into output: inout TabletOutput) {
-        guard reads.watches.catchUp != nil || !reads.watches.behind.isEmpty else { return }
+        guard reads.watches.hasLagging else { return }
         for _ in 0..<Tablet.catchUpStepsPerTurn {
             if reads.watches.catchUp == nil { beginCatchUp(into: &output) }
             guard reads.watches.catchUp?.isWaiting == false,

@@ -4,7 +4,9 @@ import TenonStore
 import TenonWaiting
 
 /// The watches that a replica serves (Rule S11).
-struct WatchWork {
+///
+/// Not copyable, because the compiler would copy all fields for each question.
+struct WatchWork: ~Copyable {
     /// The scan of the store for a watch that is behind the recent changes.
     struct CatchUp {
         var read: PendingRead
@@ -62,7 +64,15 @@ struct WatchWork {
     }
 
     /// The time at which the recent changes are dropped; nil if there are none.
-    var idleDeadline: Instant? { recent == nil ? nil : lastRequest + WatchWork.idleMax }
+    var idleDeadline: Instant? {
+        guard case .some = recent else { return nil }
+        return lastRequest + WatchWork.idleMax
+    }
+
+    /// Whether any request reads the store, or waits to do so.
+    var hasLagging: Bool {
+        if case .some = catchUp { true } else { !behind.isEmpty }
+    }
 
     /// The memory of the recent changes, the maps and the spools.
     var bytes: Int { (recent?.bytes ?? 0) + aids.bytes }

@@ -1,3 +1,4 @@
+package import TenonCore
 package import TenonKV
 
 /// The keys that the commands of a batch read when they are applied (Rule Q8).
@@ -18,10 +19,24 @@ package struct BatchReads {
 
     /// Adds the reads of the next command.
     package mutating func append(_ reads: [KeyRead]) {
-        defer { commandCount += 1 }
-        guard !reads.isEmpty else { return }
-        readers.append((commandCount, keys.count..<keys.count + reads.count))
-        keys += reads
+        let first = keys.count
+        if !reads.isEmpty { keys += reads }
+        endCommand(readingFrom: first)
+    }
+
+    /// Adds the reads of the next command, if it is a plain write that passes its checks.
+    package mutating func append(ifPlain command: Bytes, in bounds: KeyInterval) -> Bool {
+        let first = keys.count
+        guard case .some = StateMachine.checkPlain(command, in: bounds, addingReadsTo: &keys) else {
+            return false
+        }
+        endCommand(readingFrom: first)
+        return true
+    }
+
+    private mutating func endCommand(readingFrom first: Int) {
+        if first < keys.count { readers.append((commandCount, first..<keys.count)) }
+        commandCount += 1
     }
 
     /// Returns the reads of each command.

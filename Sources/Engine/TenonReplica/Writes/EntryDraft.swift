@@ -78,6 +78,7 @@ struct EntryDraft {
         _ batch: RequestBatch, for waiter: RequestWaiter, checkedFor generation: Generation
     ) {
         add(waiter, checkedFor: generation)
+        commands.expect(batch.members.count, bytes: batch.members.payloadBytes)
         for member in batch.members { commands.append(batch.body[member.payload]) }
     }
 

@@ -13,16 +13,22 @@ internal import TenonCore
     /// The capacities at which the arena lies in reserved addresses.
     private static let reservedCapacities = 1 << 20...256 << 20
 
+    /// The reserved addresses get their memory in steps of this size, which saves page faults.
+    private static let populatedStep = 64 << 10
+
     private var base: UnsafeMutableRawPointer
     private var capacity: Int
     /// Whether the memory is a part of reserved addresses, and not from `malloc`.
     private var isReserved = false
+    /// The offset up to which writes need neither more capacity nor new pages.
+    private var ready: Int
     /// Bytes in use.
     private(set) var count = 0
 
     init(capacity: Int) {
         precondition(capacity > 0, "an arena of \(capacity) B")
         self.capacity = capacity
+        ready = capacity
         unsafe base = Arena.reallocated(nil, to: capacity)
     }
 
@@ -41,6 +47,15 @@ internal import TenonCore
     }
 
     @inline(never)
+    private mutating func makeReady(upTo end: Int) {
+        if end > capacity { grow(to: max(end, capacity * 2)) }
+        guard isReserved else { return ready = capacity }
+        let step = Arena.populatedStep
+        let start = min(ready, end) / step * step
+        ready = min(capacity, (end + step - 1) / step * step)
+        unsafe ctenon_populate(base + start, ready - start)
+    }
+
     private mutating func grow(to bytes: Int) {
         capacity = bytes
         let fits = Arena.reservedCapacities.contains(bytes)
@@ -73,11 +88,17 @@ internal import TenonCore
     ///
     /// - Complexity: O(size), amortised.
     mutating func allocate(_ size: Int) -> Int {
+        let offset = allocate(unwritten: size)
+        unsafe memset(base + offset, 0, size)
+        return offset
+    }
+
+    /// Appends `size` bytes, all of which the caller writes. Returns their offset.
+    mutating func allocate(unwritten size: Int) -> Int {
         let offset = count
         let end = offset + size
         precondition(size >= 0 && end <= Int(UInt32.max), "an arena of \(end) B: over 4 GiB")
-        if end > capacity { grow(to: max(end, capacity * 2)) }
-        unsafe memset(base + offset, 0, size)
+        if end > ready { makeReady(upTo: end) }
         count = end
         return offset
     }

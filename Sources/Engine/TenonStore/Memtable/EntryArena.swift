@@ -35,7 +35,7 @@ struct EntryArena: ~Copyable {
     mutating func append(_ key: StoreKey, _ value: Bytes?, at version: Timestamp) -> Int {
         let keyCount = 1 + key.bytes.count
         let valueCount = value?.count ?? 0
-        let entry = arena.allocate(EntryArena.keyOffset + keyCount + valueCount)
+        let entry = arena.allocate(unwritten: EntryArena.keyOffset + keyCount + valueCount)
         arena.write(uint64: version.rawValue, at: entry)
         arena.write(uint32: UInt32(keyCount), at: entry + EntryArena.keyCountOffset)
         arena.write(

@@ -107,7 +107,15 @@ struct Levels: Sendable {
 
     /// Calls `body` for each table that may contain `key`, newest first, until `body` returns
     /// false.
+    @inline(__always)
     func forEachTable(covering key: [UInt8], _ body: (Table) -> Bool) {
+        // With only this array, the compiler does not copy all fields for the call.
+        Levels.forEachTable(of: tables, covering: key, body)
+    }
+
+    private static func forEachTable(
+        of tables: [[Table]], covering key: [UInt8], _ body: (Table) -> Bool
+    ) {
         for table in tables[0] where table.covers(key) {
             guard body(table) else { return }
         }

@@ -138,6 +138,9 @@ package struct ServeSettings: Sendable {
     var logConfiguration: LogConfiguration {
         var configuration = LogConfiguration(segmentBytes: segmentBytes)
         configuration.segmentsReserved = segments
+        // A smaller batch waits for the disk's latency, not for its bandwidth. If the disk falls
+        // behind, the batches grow to this size.
+        configuration.compressionThresholdBytes = 512 << 10
         return configuration
     }
 }
