@@ -36,8 +36,8 @@ int64_t ctenon_read_without_waiting(int descriptor, void *bytes, size_t length, 
 // them is copied there first.
 static int64_t write_pieces(int descriptor, const char *bytes, size_t length, int64_t offset,
                             char *piece, size_t pieceLength) {
-    int flags = fcntl(descriptor, F_GETFL);
-    if (flags < 0 || fcntl(descriptor, F_SETFL, flags | O_DIRECT) != 0) return 0;
+    // Tenon opens no file with a flag that this call can change.
+    if (fcntl(descriptor, F_SETFL, O_DIRECT) != 0) return 0;
     size_t done = 0;
     int failure = 0;
     while (done < length) {
@@ -48,7 +48,7 @@ static int64_t write_pieces(int descriptor, const char *bytes, size_t length, in
         if (step <= 0) break;
         done += (size_t)step;
     }
-    if (fcntl(descriptor, F_SETFL, flags) != 0) return -errno;
+    if (fcntl(descriptor, F_SETFL, 0) != 0) return -errno;
     // A repeated write must not hide a failed disk (Rule L6).
     int isHarmless = failure == 0 || failure == EINVAL || failure == EOPNOTSUPP ||
                      failure == EINTR || failure == ENOSPC || failure == EDQUOT;

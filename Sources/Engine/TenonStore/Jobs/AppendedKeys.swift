@@ -27,6 +27,7 @@ enum AppendedKeys {
     /// Returns the size of the keys from `border` on, with their newest values. Returns nil if one
     /// of these keys has a tombstone.
     private static func newestBytes(of memtable: Memtable, from border: [UInt8]) -> Int? {
+        let hasTombstones = memtable.tombstoneCount > 0
         var bytes = 0
         var key: [UInt8] = []
         var next = memtable.firstNode(atOrAfter: border, .newest)
@@ -36,7 +37,7 @@ enum AppendedKeys {
                 memtable.copyKey(of: node, to: &key)
                 bytes += key.count + memtable.valueCount(of: node)
             }
-            next = memtable.node(after: node)
+            next = hasTombstones ? memtable.node(after: node) : memtable.node(afterChainOf: node)
         }
         return bytes
     }

@@ -43,6 +43,7 @@ struct HistoryFilter {
     }
 
     /// The size of the blocks of other tables that the filter has decoded.
+    @inline(__always)
     var bytesProbed: Int { others.map { $0.bytesDecoded + $1.bytesDecoded } ?? 0 }
 
     /// Decides whether the merge keeps an entry. The caller passes all entries in order. Of several

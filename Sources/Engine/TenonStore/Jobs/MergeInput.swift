@@ -3,7 +3,7 @@ internal import TenonCore
 /// The data that a merge keeps, slice by slice: first the range deletions, then the entries.
 ///
 /// Only jobs use this type, because it reads files, and the inputs can have many range deletions.
-final class MergeInput {
+struct MergeInput {
     private let userRange: UserKeyRange?
     private let sliceBytes: Int
     private var merge: MergeCursor<[FileSupply]>
@@ -43,7 +43,7 @@ final class MergeInput {
     /// Passes the next slice to `output`. Without an output, only looks for garbage.
     ///
     /// - Returns: whether the input has ended.
-    func runSlice(into output: MergeOutput?) throws(StoreError) -> Bool {
+    mutating func runSlice(into output: MergeOutput?) throws(StoreError) -> Bool {
         var budget = sliceBytes + filter.bytesProbed
         while deletionsTaken < filter.tombstones.count {
             guard budget > filter.bytesProbed else { return false }
@@ -66,7 +66,7 @@ final class MergeInput {
             // The 32 bytes stand for the fixed cost of an entry, which matters most for small
             // entries.
             budget -= 32 + merge.entry.key.count + merge.entry.valueCount
-            try take(merge.entry, into: output)
+            try takeEntry(into: output)
             merge.advance()
         }
         for supply in merge.supply {
@@ -76,13 +76,13 @@ final class MergeInput {
         return true
     }
 
-    private func take(_ entry: CursorEntry, into output: MergeOutput?) throws(StoreError) {
+    private mutating func takeEntry(into output: MergeOutput?) throws(StoreError) {
         entriesTaken += 1
-        let verdict = try filter.judge(entry)
+        let verdict = try filter.judge(merge.entry)
         guard verdict != .dropped else { return hasGarbage = true }
         // All versions of a key stay in the same table, so that the tables of a level do not
         // overlap.
-        if verdict == .beginsKey { try output?.endTableIfDue(before: entry.key) }
-        try output?.add(entry, merge.value(reusing: &valueBuffer))
+        if verdict == .beginsKey { try output?.endTableIfDue(before: merge.entry.key) }
+        try output?.add(merge.entry, merge.value(reusing: &valueBuffer))
     }
 }

@@ -40,7 +40,7 @@ final class MergeOutput {
     func add(_ deletion: RangeDeletion) { deletions.append(deletion) }
 
     /// Adds an entry with its value.
-    func add(_ entry: CursorEntry, _ value: Bytes) throws(StoreError) {
+    func add(_ entry: borrowing CursorEntry, _ value: Bytes) throws(StoreError) {
         if writerBytes == nil { writer = try makeWriter() }
         writerBytes = try writer?.add(
             entry.key, entry.version, isTombstone: entry.isTombstone, value)

@@ -94,7 +94,9 @@ extension EntryTree {
         let moved = EntryTree.slotsMax - slot
         for place in 0..<moved {
             setEntry(of: target, place, entry(of: node, slot + place))
+            setHead(of: target, place, head(of: node, slot + place))
         }
+        setSkip(of: target, skip(of: node))
         setCount(of: target, moved)
     }
 
@@ -119,11 +121,12 @@ extension EntryTree {
         let isInner = fences.lower != 0 && fences.upper != 0
         let skip = isInner ? entries.sharedCount(fences.lower, fences.upper) : 0
         let count = count(of: node)
-        nodes.write(uint32: UInt32(skip), at: node + EntryTree.skipOffset)
-        for slot in 0..<EntryTree.slotsMax {
-            let head =
-                slot < count ? entries.probe(entry(of: node, slot)).head(skip: skip) : UInt64.max
-            setHead(of: node, slot, head)
+        for slot in count..<EntryTree.slotsMax { setHead(of: node, slot, UInt64.max) }
+        // The entries lie far apart in memory, so they are read only for a new skip.
+        guard skip != self.skip(of: node) else { return }
+        setSkip(of: node, skip)
+        for slot in 0..<count {
+            setHead(of: node, slot, entries.probe(entry(of: node, slot)).head(skip: skip))
         }
     }
 
@@ -153,6 +156,9 @@ extension EntryTree {
 
     private mutating func setCount(of node: Int, _ count: Int) {
         nodes.write(uint32: UInt32(count), at: node)
+    }
+    private mutating func setSkip(of node: Int, _ skip: Int) {
+        nodes.write(uint32: UInt32(skip), at: node + EntryTree.skipOffset)
     }
     private mutating func setHead(of node: Int, _ slot: Int, _ head: UInt64) {
         nodes.write(uint64: head, at: node + EntryTree.headsOffset + 8 * slot)

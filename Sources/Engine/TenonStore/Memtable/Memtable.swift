@@ -125,6 +125,10 @@ final class Memtable: @unchecked Sendable {
         return next
     }
 
+    /// The first node of the chain after that of `node`; nil at the end. The nodes in between are
+    /// older versions of the key of `node`.
+    func node(afterChainOf node: Node) -> Node? { chains.node(afterChainOf: node) }
+
     /// The node before `node`; nil at the beginning.
     ///
     /// - Complexity: O(1).
@@ -144,6 +148,11 @@ final class Memtable: @unchecked Sendable {
     /// Appends a copy of the node's value to `buffer`.
     func appendValue(of node: Node, to buffer: inout [UInt8]) {
         unsafe buffer.append(contentsOf: chains.tree.entries.value(of: node.entry))
+    }
+
+    /// Copies the node's value into `buffer`, and reuses the memory of `buffer`.
+    func copyValue(of node: Node, to buffer: inout [UInt8]) {
+        unsafe buffer.replaceTail(after: 0, with: chains.tree.entries.value(of: node.entry))
     }
 
     /// Copies the node's prefixed key into `key`, and reuses the buffer of `key`.

@@ -151,8 +151,11 @@ struct VersionChains: ~Copyable {
         guard node.entry == tree.entry(at: node.place) else {
             return Node(place: node.place, entry: tree.entries.link(of: node.entry))
         }
-        return newestNode(at: tree.place(after: node.place))
+        return self.node(afterChainOf: node)
     }
+
+    /// The newest node of the chain after that of `node`; nil at the end.
+    func node(afterChainOf node: Node) -> Node? { newestNode(at: tree.place(after: node.place)) }
 
     /// The node before `node`; nil at the beginning.
     func node(before node: Node) -> Node? {

@@ -44,8 +44,7 @@ struct MergeCursor<Supply: BlockSupply> {
     @inline(__always)
     func value(reusing buffer: inout [UInt8]) -> Bytes {
         guard run < 0 else { return value }
-        buffer.removeAll(keepingCapacity: true)
-        appendValue(to: &buffer)
+        memtables[entry.source].copyValue(of: entry.node, to: &buffer)
         return Bytes(buffer)
     }
 

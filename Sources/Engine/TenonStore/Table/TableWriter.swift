@@ -72,7 +72,7 @@ struct TableWriter {
         if isNewKey { index.add(newKey: key) }
         block.add(key, version, isTombstone: isTombstone, value)
         if isEmpty { properties.lower = key }
-        lastKey.copy(from: key)
+        if isNewKey { lastKey.copy(from: key) }
         lastVersion = version
         properties.entryCount += 1
         properties.tombstoneCount += isTombstone ? 1 : 0

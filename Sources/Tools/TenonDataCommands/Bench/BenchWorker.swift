@@ -153,14 +153,8 @@ struct BenchWorker {
             case .get: try await get(place)
             case .mixed:
                 if random.below(2) == 0 { try await put(place) } else { try await get(place) }
-            case .scan: try await scan(place)
             case .transfer: try await transfer(from: place)
-            case .conditionalPut: try await replace(near: place)
-            case .closure: try await transferInClosure(from: place)
-            case .payment: try await pay(from: place)
-            case .job: try await deliverJob(place)
-            case .queue, .sessions, .window, .dailySet:
-                preconditionFailure("the workload \(plan.workload) belongs to AgingBench")
+            default: try await longStep(place)
             }
             return true
         } catch {
@@ -170,6 +164,20 @@ struct BenchWorker {
             // the thread that the other calls need. A cancellation ends the pause and the run.
             try? await Task.sleep(for: BenchWorker.pauseAfterError)
             return false
+        }
+    }
+
+    /// Runs one of the dearer operations. Inlined, it would enlarge the frame of all others.
+    @inline(never)
+    private mutating func longStep(_ place: UInt64) async throws {
+        switch plan.workload {
+        case .scan: try await scan(place)
+        case .conditionalPut: try await replace(near: place)
+        case .closure: try await transferInClosure(from: place)
+        case .payment: try await pay(from: place)
+        case .job: try await deliverJob(place)
+        case .put, .get, .mixed, .transfer, .queue, .sessions, .window, .dailySet:
+            preconditionFailure("the workload \(plan.workload) has no long step")
         }
     }
 
