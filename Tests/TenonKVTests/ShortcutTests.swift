@@ -5,8 +5,8 @@ import Testing
 
 @testable import TenonKV
 
-/// Applies the same random entries to a replica with the shortcuts for short transactions, and to a
-/// replica without them.
+/// Applies the same random entries to a replica with the shortcuts for puts and short transactions,
+/// and to a replica without them.
 @Suite struct ShortcutTests {
     /// All that a replica tells its node during an entry.
     private struct Effects: Equatable {
@@ -104,11 +104,13 @@ private struct RandomCommands {
         sequence += 1
         let header = tablet.header(sequence)
         let operation: Operation =
-            switch draws.below(10) {
+            switch draws.below(13) {
             case 0: .delete(key())
             case 1, 2: .step(.prepare(prepare(header, adjustments())))
             case 3 where happens(oneIn: 2): .step(.prepare(prepare(header, transaction(tablet))))
             case 4 where happens(oneIn: 4): .transaction(longSums())
+            case 10, 11: .put(key(), value())
+            case 12: .put(key: key(), value: value(), condition: pick(.none, .absent, .present))
             default: .transaction(transaction(tablet))
             }
         var command = Command(operation: operation, session: header.session)

@@ -117,6 +117,26 @@ import Testing
         #expect(keys.map { cluster.text(of: $0) } == ["42", "158"])
     }
 
+    /// Sends 40 puts within 4 ms. Returns the number of their entries.
+    private func entriesOfPuts(busyPercent: Int) -> Int {
+        cluster.host(payerNode).node?.observe(busyPercent: busyPercent)
+        let first = payer.raft.lastPosition.index
+        let keys = (0..<40).map { Bytes("!\(busyPercent)-\($0)") }
+        for key in keys {
+            start(cluster.makeClient().write(.put(key: key, value: "v", condition: .none)), at: key)
+            cluster.run(for: .microseconds(100))
+        }
+        cluster.run(for: .milliseconds(20))
+        #expect(keys.allSatisfy { cluster.text(of: $0) == "v" })
+        return Int(first.distance(to: payer.raft.lastPosition.index))
+    }
+
+    @Test func `the puts of a full node share their entries, and those of other nodes do not wait`()
+    {
+        #expect(entriesOfPuts(busyPercent: 79) >= 20)
+        #expect(entriesOfPuts(busyPercent: 80) <= 8)
+    }
+
     @Test func `a round without an end delays later writes only once`() throws {
         try open(8)
         cluster.isolate(payerNode, fromClients: false)

@@ -165,3 +165,16 @@ package struct ByteReader: Sendable {
         guard offset == end else { throw .trailingBytes(end - offset) }
     }
 }
+
+extension Span<UInt8> {
+    /// Returns the place of the bytes behind the 32-bit length at `offset`; nil if they pass `end`.
+    /// Unlike a ``ByteReader``, a span counts no reference.
+    @inline(__always)
+    func field(at offset: Int, before end: Int) -> Range<Int>? {
+        let first = offset + 4
+        guard first <= end else { return nil }
+        let length = unsafe bytes.unsafeLoadUnaligned(fromByteOffset: offset, as: UInt32.self)
+        let last = first + Int(UInt32(littleEndian: length))
+        return last <= end ? first..<last : nil
+    }
+}

@@ -76,10 +76,9 @@ package struct CommandBatch: Sendable {
         /// Returns the next command if it is plain, and stays before it. The offsets refer to the
         /// payload.
         package func peekPlain() -> PlainWrite? {
-            var ahead = reader
-            guard remaining > 0, let range = try? ahead.field(atMost: Limits.frameBytesMax) else {
-                return nil
-            }
+            guard remaining > 0,
+                let range = reader.bytes.span.field(at: reader.offset, before: reader.end)
+            else { return nil }
             return PlainWrite(reader.bytes, in: range)
         }
 

@@ -120,7 +120,8 @@ extension StateMachine {
         _ command: Bytes, in bounds: KeyInterval, addingReadsTo reads: inout [KeyRead]
     ) -> Session? {
         guard let write = PlainWrite(command.storage, in: command.range),
-            write.session.sequence >= write.session.lowWaterMark,
+            case let session = write.session(in: command.storage),
+            session.sequence >= session.lowWaterMark,
             command.count <= Limits.transactionBytesMax
         else { return nil }
         switch write.form {
@@ -132,7 +133,7 @@ extension StateMachine {
             else { return nil }
             plain.appendReads(to: &reads)
         }
-        return write.session
+        return session
     }
 
     private static func check(

@@ -16,8 +16,9 @@ internal import TenonWire
 final class ClientLoop: @unchecked Sendable {
     /// The number of resumed tasks of other threads from which their next calls wait for each other.
     private static let tasksOfHoldMin = 8
-    /// The longest time of this wait, in case a task blocks its thread.
-    private static let holdMax = TimeSpan.milliseconds(2)
+    /// The longest time of this wait, in case a task blocks its thread. It spans several holds, so
+    /// that they share a timer.
+    private static let holdMax = TimeSpan.milliseconds(8)
 
     let eventLoop: any EventLoop
     let executor: LoopExecutor

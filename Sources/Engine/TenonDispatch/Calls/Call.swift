@@ -59,22 +59,6 @@ package struct Call: Sendable {
     /// The kind of ``RequestBatch`` that the request can join; nil if it travels alone.
     package let batchKind: RequestBatch.Kind?
 
-    package init(work: Work, route: Route, deadline: Instant, context: CallContext? = nil) {
-        let facts = CallFacts(of: work)
-        // A trace belongs to a single request.
-        let isTraced = context.map { $0.trace != .none } ?? false
-        answers = facts.answers
-        isWrite = facts.isWrite
-        kind = facts.kind
-        byteCount = facts.byteCount
-        mayBeStale = facts.mayBeStale
-        batchKind = isTraced ? nil : facts.batchKind
-        self.context = context
-        self.work = work
-        self.route = route
-        self.deadline = deadline
-    }
-
     /// Sends a stale read once to the known leader, instead of the nearest replica (Rule S18). It
     /// cannot search for the leader, because a follower would answer it, too.
     package mutating func restrictToKnownLeader() {
@@ -86,6 +70,19 @@ package struct Call: Sendable {
     /// Releases the keys and values of a call that has ended.
     fileprivate mutating func vacate() {
         (work, route, context) = (.ask(.describe), .anywhere, nil)
+    }
+}
+
+extension Call {
+    /// Creates a call. It uses the memberwise initialiser, because any other copies the whole call.
+    package init(work: Work, route: Route, deadline: Instant, context: CallContext? = nil) {
+        let facts = CallFacts(of: work)
+        // A trace belongs to a single request.
+        let isTraced = context.map { $0.trace != .none } ?? false
+        self.init(
+            work: work, route: route, deadline: deadline, mayBeStale: facts.mayBeStale,
+            context: context, answers: facts.answers, isWrite: facts.isWrite, kind: facts.kind,
+            byteCount: facts.byteCount, batchKind: isTraced ? nil : facts.batchKind)
     }
 }
 

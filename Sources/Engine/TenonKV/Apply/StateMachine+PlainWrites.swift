@@ -8,15 +8,20 @@ extension StateMachine {
     func applyPlainWrites(in payload: [UInt8], from place: inout PausedEntry) {
         guard takesShortcuts, !hasOpenTransactions, !refusesClients else { return }
         place.run.terms = LifeCycleTerms()
+        applyRun(in: payload, from: &place, sessions: &sessions)
+    }
+
+    /// - Parameter sessions: ``sessions``, which no plain write reaches in another way.
+    private func applyRun(
+        in payload: [UInt8], from place: inout PausedEntry, sessions: inout SessionTable
+    ) {
         let (bounds, limitsLead) = (bounds, rules.limitsLeadOfSessions)
         let takesTransactions = allowsPlainTransaction(place.run)
-
-        // A write with an idempotency key needs a further check.
-        while let plain = place.rest.peekPlain(),
-            plain.session.lowWaterMark != WriteFingerprint.mark
-        {
-            let version = place.version
-            let verdict = sessions.admit(plain.session, at: version, limitsLead: limitsLead)
+        while let plain = place.rest.peekPlain() {
+            let (session, version) = (plain.session(in: payload), place.version)
+            // A write with an idempotency key needs a further check.
+            guard session.lowWaterMark != WriteFingerprint.mark else { return }
+            let verdict = sessions.admit(session, at: version, limitsLead: limitsLead)
             guard case .run(let client) = verdict else { return place.run.verdict = verdict }
             var outcome: Outcome?
             switch plain.form {
@@ -32,7 +37,7 @@ extension StateMachine {
             }
             guard let outcome else { return place.run.verdict = verdict }
             let bytes = place.run.append(outcome)
-            sessions.record(outcome, for: plain.session, client: client, at: version, bytes: bytes)
+            sessions.record(outcome, for: session, client: client, at: version, bytes: bytes)
             place.rest.pass(plain)
             place.version = version.advanced(by: 1)
         }
