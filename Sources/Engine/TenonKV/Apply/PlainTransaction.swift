@@ -93,7 +93,8 @@ struct PlainTransaction {
         let kind = try reader.uint8()
         if kind == CommandKind.put.rawValue, try reader.uint8() == 0 {
             let key = try reader.field(atMost: Limits.keyBytesMax)
-            return Step(.put, key: key, end: try reader.field(atMost: Limits.valueBytesMax).endIndex)
+            return Step(
+                .put, key: key, end: try reader.field(atMost: Limits.valueBytesMax).endIndex)
         }
         let returnsSum = kind == CommandKind.add.rawValue
         guard returnsSum || kind == CommandKind.adjust.rawValue else { return nil }
