@@ -53,29 +53,6 @@ import Testing
         #expect(try tablet.value("a") == "for good" && tablet.value("b") == "v")
     }
 
-    @Test(arguments: [ClusterVersion.pagedTables, .safeDefaults], [false, true])
-    func `the longest lifetime records an expiry only where it must override a default`(
-        logic: ClusterVersion, hasDefault: Bool
-    ) throws {
-        let tablet = try TabletHarness()
-        tablet.logic = logic
-        let step = Operation.putExpiring(key: "a", value: "v", lifetime: Limits.lifetimeMax)
-        var command = Command(operation: .transaction(Transaction(conditions: [], then: [step])))
-        if hasDefault { command.impose(LifeCycleTerms(defaultLifetime: .seconds(1))) }
-        _ = try tablet.apply([command])
-        #expect((tablet.state.nextExpiry != nil) == (hasDefault || logic < .safeDefaults))
-        try expire(afterSeconds: 10, tablet)
-        #expect(try tablet.value("a") == "v")
-    }
-
-    @Test func `the longest lifetime ends an earlier one`() throws {
-        let tablet = try TabletHarness()
-        try put(["a"], forSeconds: 1, in: tablet)
-        try put(["a"], forSeconds: Limits.lifetimeMax.wholeMilliseconds / 1_000, in: tablet)
-        try expire(afterSeconds: 2, tablet)
-        #expect(try tablet.value("a") == "v" && tablet.state.nextExpiry == nil)
-    }
-
     @Test func `a locked key expires when its transaction has ended`() throws {
         let tablet = try TabletHarness()
         try put(["a"], forSeconds: 1, in: tablet)

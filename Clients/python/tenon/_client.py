@@ -95,7 +95,7 @@ class Keyspace(Reader):
         and `request` without floats. So any process can repeat the call after any error, and gets
         the first result. Another request raises `KeyReused`.
 
-        The key is deleted after `expires_in`, or else stays at least 100 years, despite any default TTL.
+        The key is deleted after `expires_in`, or else after a hundred years. No default TTL shortens this.
         """
         return self.transaction(_transaction.once(key, request, work, expires_in))
 

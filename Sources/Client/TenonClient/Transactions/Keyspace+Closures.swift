@@ -51,8 +51,8 @@ extension Keyspace {
     /// - Parameters:
     ///   - key: The business key, such as the ID of a payment.
     ///   - request: The content of the request. Its JSON must be the same in each repetition.
-    ///   - lifetime: The time after which the key is deleted; nil keeps the key for at least a
-    ///     hundred years, also in a keyspace with a default TTL.
+    ///   - lifetime: The time after which the key is deleted; nil means a hundred years, also in a
+    ///     keyspace with a default TTL.
     ///   - timeout: The longest time for the call; nil means ``TenonClient/Configuration/timeout``.
     ///   - body: The work. If it throws, the key stays unused.
     /// - Returns: The result of the first committed run.

@@ -163,7 +163,7 @@ struct TransactionPlan {
             if condition != .none, fails(condition, key) { return }
             append(PlannedWrite(key: key, value: value, lifetime: defaultLifetime), .written)
         case .putExpiring(let key, let value, let lifetime):
-            append(PlannedWrite(key: key, value: value, lifetime: stored(lifetime)), .written)
+            append(PlannedWrite(key: key, value: value, lifetime: .span(lifetime)), .written)
         case .append(let key, let value):
             appends.append(
                 PlannedWrite(
@@ -183,14 +183,6 @@ struct TransactionPlan {
             // The decoder rejects these operations inside a transaction.
             preconditionFailure("an operation that is no part of a transaction")
         }
-    }
-
-    /// Returns the lifetime that a put records. The longest one only overrides a default lifetime,
-    /// so business keys cost no rows of expiries in other keyspaces (Rule S12).
-    private func stored(_ lifetime: TimeSpan) -> PlannedWrite.Lifetime? {
-        let isNeedless =
-            lifetime == Limits.lifetimeMax && defaultLifetime == nil && state.logic >= .safeDefaults
-        return isNeedless ? nil : .span(lifetime)
     }
 
     /// Adds an adjustment whose sum a ``SharedSum`` computes.

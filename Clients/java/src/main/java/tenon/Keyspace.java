@@ -86,7 +86,7 @@ public final class Keyspace extends PagedReads {
    * any error, and gets the first result. Another request fails as KEY_REUSED. Requests and results consist of null,
    * String, Boolean, Integer, Long, List and Map. An Integer comes back as a Long.
    *
-   * @param lifetime the time after which the key is deleted; null for 100 years or more, also under a default TTL
+   * @param lifetime the time after which the key is deleted; null for a hundred years, also under a default TTL
    */
   public <E extends Exception> Object once(Bytes key, Object request, Duration lifetime, Transaction.Work<?, E> work)
       throws E {
