@@ -9,7 +9,7 @@ import Testing
 struct EncryptedRestoreTests {
     private let folder = NSTemporaryDirectory() + "tenon-encrypted-\(UUID().uuidString)"
     private let canary = "q7Zk2mXw9RtBv4Hn"
-    /// A value that the log, the tables and backups compress.
+    /// A value that the tables and backups compress.
     private var longValue: String { String(repeating: canary, count: 400) }
 
     private var masterKey: String { "master-key=file:\(folder)/master.key" }

@@ -62,7 +62,9 @@ struct KeyEvidenceTests {
         let (certificate, backup, canary) = (folder + "/gone.json", folder + "/b", "q7Zk2mXw9RtB")
         try await admin.succeed("keyspace", "create", "cards")
         try await admin.succeed("keyspace", "destroy", "cards", "--yes", "--out", certificate)
-        try await admin.succeed("put", "a", String(repeating: canary, count: 800))
+        // The log compresses a batch of this size.
+        let long = String(repeating: canary, count: 50_000)
+        try #require(await admin.tenon("put", "a", "-", input: long).exitCode == 0)
         try await admin.succeed("keyspace", "compact", "default")
         try await admin.succeed("key", "export", "--out", folder + "/canary.keys")
         try await admin.succeed("backup", "run", "--to", backup, "--once")
