@@ -18,7 +18,10 @@ struct ReclaimQueue {
     private var nextFullPurge: Instant
     private var waiting = FIFO<TabletID>()
     private var queued: Set<TabletID> = []
-    private var running: [TabletID] = []
+    private var running: [(id: TabletID, kind: StoreJobKind)] = []
+    /// The tablets whose purge has made a compaction due. They continue after it, because a store
+    /// would otherwise purge only a few tables in each round.
+    private var compacting: [TabletID] = []
 
     init(_ configuration: NodeConfiguration, now: Instant) {
         interval = min(max(.milliseconds(500), configuration.retention / 2), .seconds(5))
@@ -27,7 +30,7 @@ struct ReclaimQueue {
         nextFullPurge = now + fullPurgeInterval
     }
 
-    var isIdle: Bool { waiting.isEmpty && running.isEmpty }
+    var isIdle: Bool { waiting.isEmpty && running.isEmpty && compacting.isEmpty }
 
     /// Whether a tablet waits, and may have its turn now.
     var hasNext: Bool { !waiting.isEmpty && running.count < ReclaimQueue.runningMax }
@@ -58,10 +61,22 @@ struct ReclaimQueue {
     /// Gives another turn to each tablet whose job has ended. After a failure, the tablet waits
     /// for the next round.
     mutating func noteEnds(in tablets: TabletTable) {
-        for id in running where tablets.peek(id)?.store.isReclaiming != true {
-            running.removeAll { $0 == id }
-            if tablets.peek(id)?.storeWork.isFailing == false { add(id) }
+        for (id, kind) in running where tablets.peek(id)?.store.isReclaiming != true {
+            running.removeAll { $0.id == id }
+            if kind == .purge, tablets.peek(id)?.store.isCompacting == true {
+                compacting.append(id)
+            } else {
+                addUnlessFailing(id, in: tablets)
+            }
         }
+        for id in compacting where tablets.peek(id)?.store.isCompacting != true {
+            compacting.removeAll { $0 == id }
+            addUnlessFailing(id, in: tablets)
+        }
+    }
+
+    private mutating func addUnlessFailing(_ id: TabletID, in tablets: TabletTable) {
+        if tablets.peek(id)?.storeWork.isFailing == false { add(id) }
     }
 
     /// Removes and returns the tablet whose turn has come; nil if there is none.
@@ -69,5 +84,7 @@ struct ReclaimQueue {
         hasNext ? queued.remove(waiting.removeFirst()) : nil
     }
 
-    mutating func jobBegan(of tablet: TabletID) { running.append(tablet) }
+    mutating func jobBegan(_ kind: StoreJobKind, of tablet: TabletID) {
+        running.append((tablet, kind))
+    }
 }

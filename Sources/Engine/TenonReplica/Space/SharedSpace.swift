@@ -440,7 +440,7 @@ package final class SharedSpace {
                 tablet.storeWork.wantFlush()
                 tablets.touch(tablet)
             case .run(let job):
-                reclaiming.jobBegan(of: id)
+                reclaiming.jobBegan(job.kind, of: id)
                 take(tablet.output(running: job), tablet)
             }
             loop.wantTurn()
