@@ -19,10 +19,13 @@ struct CallFacts {
     init(of work: borrowing Call.Work) {
         switch copy work {
         case .ask(.get(let key, .none, .none)):
-            (answers, isWrite, kind) = (.value, false, .get)
+            answers = .value
+            isWrite = false
+            kind = .get
             join(.gets, bytes: key.count)
         case .write(.put(let key, let value, let condition)):
-            (kind, byteCount) = (.put, key.count + value.count)
+            kind = .put
+            byteCount = key.count + value.count
             join(.puts, bytes: byteCount + condition.byteCount)
         case .write(.transaction(let steps)):
             byteCount = steps.byteCount
@@ -32,8 +35,11 @@ struct CallFacts {
             let listBytes = 16 * prepare.participants.count + 2 * prepare.places.count
             join(.transactions, bytes: byteCount + listBytes)
         default:
-            (answers, isWrite) = (work.answers, work.isWrite)
-            (kind, byteCount, mayBeStale) = (work.kind, work.byteCount, work.mayBeStale)
+            answers = work.answers
+            isWrite = work.isWrite
+            kind = work.kind
+            byteCount = work.byteCount
+            mayBeStale = work.mayBeStale
         }
     }
 
