@@ -39,6 +39,8 @@ class Packages(ClusterTest):
         wheel = self.folder / f"tenon_client-{self.version.replace('-dev', '.dev0')}-py3-none-any.whl"
         with zipfile.ZipFile(wheel) as archive:
             self.assertIn("tenon/py.typed", archive.namelist())
+            (licence,) = (name for name in archive.namelist() if name.endswith("/LICENSE"))
+            self.assertEqual(archive.read(licence), (ROOT / "LICENSE").read_bytes())
         self.pip("install", "--no-index", wheel)
         self.follow("Python", "transfer.py", self.folder / "venv/bin/python")
 
@@ -51,4 +53,5 @@ class Packages(ClusterTest):
         jar = self.folder / f"dist/tenon-client-{self.version}.jar"
         with zipfile.ZipFile(jar) as archive:
             self.assertEqual(archive.read("META-INF/maven/tenon/tenon-client/pom.xml"), (ROOT / "Clients/java/pom.xml").read_bytes())
+            self.assertEqual(archive.read("META-INF/LICENSE"), (ROOT / "LICENSE").read_bytes())
         self.follow("Java", "Transfer.java", "java", "-cp", jar)
