@@ -41,6 +41,7 @@ final class Driver {
   }
 
   private static final BufferedReader INPUT = new BufferedReader(new InputStreamReader(System.in, UTF_8));
+  private static Tenon client;
 
   public static void main(String[] arguments) throws Exception {
     for (Json connect = Json.parse(INPUT.readLine()); connect != null; ) {
@@ -49,6 +50,7 @@ final class Driver {
       Path key = files.isEmpty() ? null : Path.of(files.get(1));
       var tls = connect.has("ca") ? Tenon.tls(Path.of(connect.text("ca")), certificate, key) : null;
       try (var tenon = new Tenon(strings(connect, "endpoints"), connect.text("token"), tls)) {
+        client = tenon;
         Keyspace keys = tenon.keyspace("default").withTimeout(duration(connect, "timeoutMs"));
         connect = serve("open", command -> run(keys, command));
       }
@@ -63,6 +65,9 @@ final class Driver {
       String line = INPUT.readLine();
       Json command = line == null ? null : Json.parse(line);
       if (command == null || List.of("connect", "commit", "throw", "end").contains(command.text("op"))) return command;
+      if (command.has("closeClientAfterMs")) {
+        CompletableFuture.delayedExecutor(command.number("closeClientAfterMs"), TimeUnit.MILLISECONDS).execute(client::close);
+      }
       try {
         answer = scope.run(command);
       } catch (Thrown thrown) {
@@ -98,6 +103,8 @@ final class Driver {
       case "transaction" -> keys.transaction(Driver::work);
       case "once" -> keys.once(key, command.fields().get("request"), null, Driver::work);
       case "snapshot", "watch", "lock" -> open(keys, command);
+      case "threads" ->
+          Thread.getAllStackTraces().keySet().stream().map(Thread::getName).filter(name -> name.startsWith("tenon-")).toList();
       case "idle" -> idle(keys.calls.transport(), command.number("ms"));
       case "transfers" -> transfers(keys, command);
       default -> read(keys, command);
@@ -109,7 +116,7 @@ final class Driver {
       Snapshot snapshot = keys.snapshot(range(command));
       serve("open", inner -> read(snapshot, inner));
     } else if (command.text("op").equals("watch")) {
-      try (Watch watch = keys.watch(range(command), command.text("after"), true)) {
+      try (Watch watch = keys.watch(range(command), command.text("after"), true, command.is("withProgress"))) {
         serve("open", inner -> inner.text("op").equals("next") ? next(watch, inner) : run(keys, inner));
       }
     } else {
@@ -130,7 +137,7 @@ final class Driver {
 
   /** Ages the idle connections, because a JVM cannot sleep on a faked monotonic clock. */
   private static String idle(Transport transport, long millis) {
-    for (var node : transport.nodes) node.idle().forEach(connection -> connection.idleSince -= millis);
+    for (var node : transport.nodes.all()) node.idle.forEach(connection -> connection.idleSince -= millis);
     return "closed";
   }
 

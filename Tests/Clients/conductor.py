@@ -213,6 +213,8 @@ def started(name: str, source: Path | None = None, **environment: str) -> contex
     if name == "Java":
         # The first tier of the compiler starts faster, and needs less of two busy cores.
         command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", compiled(source or SOURCES[name]), "tenon.Driver"]
+        if hosts := environment.get("HOSTS_FILE"):
+            command[1:1] = f"-Djdk.net.hosts.file={hosts}", "-Dsun.net.inetaddr.ttl=0"
     elif name == "Python":
         command, environment["PYTHONPATH"] = [sys.executable, HERE / "driver.py"], str(source or SOURCES[name])
     else:

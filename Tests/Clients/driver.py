@@ -3,6 +3,7 @@
 import base64
 import concurrent.futures
 import json
+import os
 import random
 import signal
 import sys
@@ -10,7 +11,10 @@ import threading
 import time
 import uuid
 
+import hosts
 import tenon
+
+client = None
 
 
 class Thrown(Exception):
@@ -77,6 +81,7 @@ def shown(value):
 def options(command):
     """Returns the keyword arguments that a command gives."""
     names = {"min": "minimum", "max": "maximum", "limit": "limit", "reverse": "reverse", "after": "after", "keep": "keep_expiry"}
+    names["withProgress"] = "with_progress"
     times = {"expiresInMs": "expires_in", "leaseMs": "lease", "waitMs": "wait"}
     conditions = {"ifAbsent": ("absent", bool), "ifVersion": ("version", int), "ifValue": ("value", data)}
     when = {name: kind(command[field]) for field, (name, kind) in conditions.items() if field in command}
@@ -126,7 +131,11 @@ def run(keys, command, lock=None, watch=None):
     key = data(command.get("key"))
     if "timeoutMs" in command:
         keys = keys.with_timeout(command["timeoutMs"] / 1000)
+    if "closeClientAfterMs" in command:
+        threading.Timer(command["closeClientAfterMs"] / 1000, client.close).start()
     match command["op"]:
+        case "threads":
+            return [thread.name for thread in threading.enumerate() if thread.name.startswith("tenon-")]
         case "version":
             return (item := keys.get(key)) and str(item.version)
         case "page":
@@ -209,12 +218,15 @@ def transfers(keys, command, worker):
 
 
 def session(connect):
+    global client
     settings = {name: connect.get(name) for name in ("token", "ca", "certificate")}
     with tenon.Client(connect["endpoints"], timeout=connect["timeoutMs"] / 1000, **settings) as client:
         return serve("open", lambda command: run(client.keyspace("default"), command))
 
 
 if __name__ == "__main__":
+    if "HOSTS_FILE" in os.environ:
+        hosts.install()
     following = json.loads(sys.stdin.readline())
     while following:
         following = session(following)

@@ -14,21 +14,27 @@ class Proxy:
     `fate` gets the first bytes of each answer and of each change of a watch. It returns None to pass
     them on, or the last bytes that the client receives on this connection.
     `requests` collects the bytes of all clients. Requests for the epoch come at any time, so they are
-    not collected, and `epoch_fate` gets their answers.
+    not collected, and `epoch_fate` gets their answers. `rewrite` changes each piece that the node sends.
     """
 
-    def __init__(self, node: tuple[str, int], fate: Callable[[bytes], bytes | None], tls=None, host: str = "127.0.0.1") -> None:
+    def __init__(self, node: tuple[str, int], fate: Callable[[bytes], bytes | None], tls=None, host: str = "127.0.0.1", port: int = 0) -> None:
         self._node, self._fate, self._tls = node, fate, tls
         self.requests = bytearray()
         self.epoch_fate: Callable[[bytes], bytes | None] = lambda _: None
+        self.rewrite: Callable[[bytes], bytes] = lambda piece: piece
         self._clients: list[socket.socket] = []
-        self._listener = socket.create_server((host, 0))
+        self._listener = socket.create_server((host, port))
         self.url = f"{'https' if tls else 'http'}://{host}:{self._listener.getsockname()[1]}"
         threading.Thread(target=self._accept, daemon=True).start()
 
     def close(self) -> None:
         self._listener.shutdown(socket.SHUT_RDWR)
         self._listener.close()
+
+    @property
+    def connections(self) -> int:
+        """The number of open connections."""
+        return sum(client.fileno() >= 0 for client in self._clients)
 
     def hang_up(self) -> None:
         """Ends the present connections, as a node does with idle connections."""
@@ -61,7 +67,10 @@ class Proxy:
                     return
                 if source is client and not (asks_epoch := piece.startswith(b"GET /health/live")):
                     self.requests += piece
-                (client if source is node else node).sendall(piece)
+                if source is node:
+                    client.sendall(self.rewrite(piece))
+                else:
+                    node.sendall(piece)
 
 
 class Losses:

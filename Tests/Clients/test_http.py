@@ -1,35 +1,20 @@
-"""The parts that only the libraries over HTTP have: TLS, tokens, clocks and proxies."""
+"""The parts that only the libraries over HTTP have: TLS, tokens and proxies."""
 
 import contextlib
-import email.utils
-import glob
 import json
+import os
 import re
 import ssl
 import sys
 import threading
-import time
 
 from commands import PATIENCE, eventually, free_port, run
-from conductor import SOURCES, DriverTest, Performance, Scenario, compiled
+from conductor import HERE, SOURCES, DriverTest, Performance, Scenario, compiled
+from harness import LibraryTest, refusal, reply
 from proxy import Proxy
 
 
-def reply(status: int, body: str, headers: str = "") -> bytes:
-    return f"HTTP/1.1 {status} Error\r\nConnection: close\r\n{headers}Content-Length: {len(body)}\r\n\r\n{body}".encode()
-
-
-def refusal(status: int, error: str, headers: str = "") -> bytes:
-    return reply(status, json.dumps({"ok": False, "error": error, "outcome": "notApplied", "message": "made up"}), headers)
-
-
-class HTTP(DriverTest):
-    def drivers(self):
-        return [self.start(name) for name in SOURCES]
-
-    def proxy(self, fate=lambda _: None, tls=None) -> Proxy:
-        return self.enterContext(contextlib.closing(Proxy(self.cluster.address("n1"), fate, tls)))
-
+class HTTP(DriverTest, LibraryTest):
     def play(self, lines: str) -> None:
         """Plays a scenario that the driver of Swift has no commands for."""
         drivers = self.drivers()
@@ -38,28 +23,6 @@ class HTTP(DriverTest):
         for driver, other in drivers, drivers[::-1]:
             with self.subTest(driver.name):
                 Performance(self.cluster, driver, other).play(Scenario("", [], list(map(str.strip, lines.strip().splitlines()))))
-
-    def assert_put_ends(self, driver, fates: list, error: str, outcome: str) -> list[bytes]:
-        """Answers the attempts of a put with `fates`, which are bytes or return bytes. Returns the idempotency keys."""
-
-        def attempt():
-            left = list(fates)
-
-            def next_fate(_: bytes) -> bytes | None:
-                fate = left.pop(0) if left else None
-                return fate() if callable(fate) else fate
-
-            proxy = self.proxy(next_fate)
-            driver.connect(self.cluster, endpoints=[proxy.url])
-            self.assert_fails(driver.ask("put", key="doubt", value="1"), error, outcome)
-            return not left and re.findall(rb"Idempotency-Key: (\S+)", bytes(proxy.requests))
-
-        # A further timeout on a busy machine changes the outcome.
-        return eventually(attempt, what=f"{driver.name} reports {error}, {outcome}", despite=(AssertionError,), pause=1)
-
-    def assert_fails(self, answer, error: str, outcome: str = "notApplied") -> None:
-        self.assertIsInstance(answer, dict)
-        self.assertEqual((answer["error"], answer["outcome"]), (error, outcome), answer)
 
     def assert_put_is_refused(self, driver, value: str, error: str) -> None:
         def definite():
@@ -88,8 +51,8 @@ class HTTP(DriverTest):
                 self.assertEqual(driver.ask("add", key=key, amount=1), count)
                 self.assertEqual(driver.ask("next")["changes"], [["put", key, str(count)]])
                 self.assertEqual(driver.ask("end"), "closed")
-            driver.connect(self.cluster, endpoints=[front], ca=files["ca"], timeoutMs=500)
-            self.assert_fails(driver.ask("get", key=key), "unavailable")
+            driver.connect(self.cluster, endpoints=[front], ca=files["ca"])
+            self.assert_fails(driver.ask("get", key=key), "denied")
             # The system does not trust the cluster's authority.
             driver.connect(self.cluster, endpoints=nodes)
             self.assert_fails(driver.ask("add", key=key, amount=1), "denied")
@@ -98,7 +61,7 @@ class HTTP(DriverTest):
                 driver.connect(self.cluster, endpoints=[misnamed.url], **files)
                 self.assert_fails(driver.ask("add", key=key, amount=1), "denied")
 
-    def run_java(self, statements: str) -> list[str]:
+    def run_java(self, statements: str, *options: str) -> list[str]:
         """Runs statements, and returns the printed lines. `attempt` prints the message of a refusal."""
         file = self.cluster.folder / "Main.java"
         file.write_text(f"""import java.util.*; import tenon.*;
@@ -110,16 +73,19 @@ class HTTP(DriverTest):
               }}
             }}""")
         words = self.cluster.origins["n1"], self.cluster.admin
-        return run("java", "-XX:TieredStopAtLevel=1", "-cp", compiled(SOURCES["Java"]), file, *words).stdout.splitlines()
+        return run("java", "-XX:TieredStopAtLevel=1", *options, "-cp", compiled(SOURCES["Java"]), file, *words).stdout.splitlines()
 
     def test_plain_http_beyond_loopback_needs_an_option(self) -> None:
         # No client makes a call, so none connects.
+        hosts = self.folder() / "hosts"
+        hosts.write_text("127.0.0.1 localhost\n127.0.0.1 mixed.invalid\n192.0.2.1 mixed.invalid\n")
         own = ["http://127.0.0.1:1", "http://127.8.9.255:1/tenon", "http://localhost:1", "http://[::1]:1", "https://node.invalid"]
-        foreign = ["http://192.0.2.1:1", "http://127.0.0.1.invalid", "http://localhost.invalid", "http://[2001:db8::1]:1"]
+        foreign = ["http://192.0.2.1:1", "http://127.0.0.1.invalid", "http://localhost.invalid", "http://[2001:db8::1]:1", "http://mixed.invalid"]
         secret = ["https://shop:secret@node.invalid", "http://127.0.0.1:secret@node.invalid", "secret"]
         urls = own + foreign + secret
         program = """if True:
-            import sys, tenon
+            import hosts, sys, tenon
+            hosts.install()
             for url in sys.argv[1:]:
                 try:
                     tenon.Client(["http://127.0.0.1:1", url], token="secret")
@@ -127,10 +93,11 @@ class HTTP(DriverTest):
                 except ValueError as error:
                     print(error)
             tenon.Client(["http://192.0.2.1:1"], token="secret", allow_plain_http=True)"""
-        of_python = run(sys.executable, "-c", program, *urls, cwd=SOURCES["Python"]).stdout.splitlines()
+        environment = os.environ | {"HOSTS_FILE": str(hosts), "PYTHONPATH": str(HERE)}
+        of_python = run(sys.executable, "-c", program, *urls, cwd=SOURCES["Python"], env=environment).stdout.splitlines()
         of_java = self.run_java(f"""
             for (String url : List.of({json.dumps(urls)[1:-1]})) attempt(() -> new Tenon(List.of("http://127.0.0.1:1", url), "secret"));
-            Tenon.allowingPlainHttp(List.of("http://192.0.2.1:1"), "secret");""")
+            Tenon.allowingPlainHttp(List.of("http://192.0.2.1:1"), "secret");""", f"-Djdk.net.hosts.file={hosts}")
         expected = ["accepted"] * len(own) + ["in clear text"] * len(foreign) + ["must be"] * len(secret)
         for lines in of_python, of_java:
             for line, words in zip(lines, expected, strict=True):
@@ -221,26 +188,6 @@ class HTTP(DriverTest):
             driver.connect(self.cluster, endpoints=[proxy.url])
             self.assertEqual(driver.ask("get", key="a"), "é")
 
-    def test_a_key_that_is_ahead_is_renewed_once_and_only_without_doubt(self) -> None:
-        def invalid(lead: int):
-            """Returns a refusal by a node whose clock is `lead` to `lead` + 0.5 seconds behind."""
-
-            def answer() -> bytes:
-                now = eventually(lambda: (now := time.time()) % 1 < 0.5 and now)
-                return refusal(422, "invalid", f"Date: {email.utils.formatdate(now - lead, usegmt=True)}\r\n")
-
-            return answer
-
-        for driver in self.drivers():
-            with self.subTest(driver.name):
-                for fates, error, outcome, keys in [
-                    ([invalid(1), refusal(507, "diskFull")], "diskFull", "notApplied", 2),
-                    ([invalid(600), invalid(1200)], "invalid", "notApplied", 2),
-                    ([invalid(-600)], "invalid", "notApplied", 1),
-                    ([b"", invalid(600)], "invalid", "unknown", 1),
-                ]:
-                    self.assertEqual(len(set(self.assert_put_ends(driver, fates, error, outcome))), keys)
-
     def test_a_connection_that_the_node_has_closed_as_idle_leaves_no_doubt(self) -> None:
         proxy = self.proxy()
 
@@ -255,24 +202,6 @@ class HTTP(DriverTest):
         for driver in self.drivers():
             with self.subTest(driver.name):
                 eventually(lambda driver=driver: is_definite(driver), what="the refusal is definite", pause=1)
-
-    def test_a_clock_that_is_an_hour_ahead_stops_no_write(self) -> None:
-        (library,) = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-        clock = {"LD_PRELOAD": library, "FAKETIME": "+1h", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
-        # With libfaketime, Python can sleep only on a faked monotonic clock, and Java only on the real one.
-        for name, is_real in ("Python", "0"), ("Java", "1"):
-            driver = self.start(name, FAKETIME_DONT_FAKE_MONOTONIC=is_real, **clock)
-            key, answers = f"clock/{driver.name}", []
-            endpoints = [self.proxy(answers.append).url]
-
-            def first_write(driver=driver, key=key, endpoints=endpoints) -> bool:
-                driver.connect(self.cluster, endpoints=endpoints)
-                return isinstance(driver.ask("put", key=key, value="1"), str)
-
-            # If the first attempt times out, its key must stay, and the call fails.
-            eventually(first_write, what=f"the first write of a client in {driver.name} succeeds", pause=1)
-            self.assertEqual(driver.ask("add", key=key, amount=1), 2)
-            self.assertIn(b"is ahead of the cluster", b"".join(answers))
 
     def test_large_values_span_pages_and_have_a_limit(self) -> None:
         values = [letter * (3 << 20) for letter in "abcd"]

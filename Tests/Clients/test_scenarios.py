@@ -50,7 +50,7 @@ class Scenarios(DriverTest):
         other = self.start("Swift")
         for name, source in SOURCES.items():
             copy = Path(shutil.copytree(source, Path(self.enterContext(tempfile.TemporaryDirectory()), name)))
-            (sender,) = (file for file in copy.rglob("*ransport.*") if '"Idempotency-Key' in file.read_text(errors="ignore"))
+            (sender,) = (file for file in copy.rglob("*ttempts.*") if '"Idempotency-Key' in file.read_text(errors="ignore"))
             sender.write_text(sender.read_text().replace('"Idempotency-Key', '"Ignored'))
             driver = self.start(name, copy)
             with self.assertRaisesRegex(Mismatch, f"^{name}: `(put|delete|add) "):

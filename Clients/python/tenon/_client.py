@@ -1,8 +1,6 @@
 """The client and its keyspaces."""
 
 import dataclasses
-import os
-import ssl
 from collections.abc import Callable, Sequence
 from typing import Any, Self, TypeVar
 
@@ -10,6 +8,7 @@ from . import _endpoints, _transaction
 from ._errors import Invalid
 from ._lock import Lock
 from ._reads import ALL, Calls, Reader, Snapshot
+from ._tls import File, TlsFiles
 from ._transaction import Transaction
 from ._transport import Transport
 from ._values import (
@@ -105,12 +104,16 @@ class Keyspace(Reader):
         answer = self._calls.run({"op": "snapshot", "of": [range_json(each) for each in keys]})
         return Snapshot(dataclasses.replace(self._calls, at=int(answer["version"])), keys)
 
-    def watch(self, keys: Range = ALL, *, after: str | int | None = None, in_order: bool = False) -> Watch:
+    def watch(
+        self, keys: Range = ALL, *, after: str | int | None = None, in_order: bool = False, with_progress: bool = False
+    ) -> Watch:
         """Follows the changes of a range: from now on, or `after` a position or a version.
 
         With `in_order`, the changes of all tablets come in the order of their versions.
+        `with_progress` adds an event without changes every few seconds while the range is quiet.
+        A program that stores positions needs them, because an old position leaves the retention.
         """
-        return Watch(self._calls, keys, after, in_order)
+        return Watch(self._calls, keys, after, in_order, with_progress)
 
     def lock(self, key: Data, *, lease: float = 10, wait: float | None = None) -> Lock:
         """Acquires a lock, and renews it three times per `lease` until its release.
@@ -132,8 +135,8 @@ class Client:
         endpoints: Sequence[str],
         *,
         token: str,
-        ca: str | os.PathLike[str] | None = None,
-        certificate: tuple[str | os.PathLike[str], str | os.PathLike[str]] | None = None,
+        ca: File | None = None,
+        certificate: tuple[File, File] | None = None,
         timeout: float = 10,
         allow_plain_http: bool = False,
     ) -> None:
@@ -141,18 +144,16 @@ class Client:
 
         Args:
             endpoints: The URLs of the nodes' HTTP addresses. The client begins with the first.
+                Each address of a name counts as a node.
             token: A service token, from `tenon access token create`.
             ca: The file `ca.pem` of the cluster; None trusts the authorities of the system.
-            certificate: The files `client.pem` and `client.key`.
+            certificate: The files `client.pem` and `client.key`. The client follows changes of all three files.
             timeout: The longest time for a call with all its attempts, in seconds.
             allow_plain_http: Whether `http://` may carry the token beyond loopback, such as to a proxy.
         """
-        tls = None
-        if ca or certificate:
-            tls = ssl.create_default_context(cafile=ca)
-            if certificate:
-                tls.load_cert_chain(*certificate)
-        self._transport = Transport(_endpoints.parsed(endpoints, tls is not None, allow_plain_http), token.strip(), tls)
+        checked = _endpoints.parsed(endpoints, bool(ca or certificate), allow_plain_http)
+        tls = TlsFiles(ca, certificate) if any(endpoint.has_tls for endpoint in checked) else None
+        self._transport = Transport(checked, token.strip(), tls)
         self._timeout = timeout
 
     def keyspace(self, name: str) -> Keyspace:
@@ -160,8 +161,11 @@ class Client:
         return Keyspace(Calls(self._transport, name, self._timeout), [ALL])
 
     def close(self) -> None:
-        """Closes the connections. Release locks and close watches first."""
-        self._transport.close()
+        """Ends the client's watches, running calls, threads and connections.
+
+        A lock is no longer renewed, and stays taken until its lease ends. So release locks first.
+        """
+        self._transport.here().lifetime.end()
 
     def __enter__(self) -> Self:
         return self

@@ -5,8 +5,9 @@ import urllib.parse
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
+from ._attempts import Request
 from ._errors import Invalid
-from ._transport import Request, Transport
+from ._transport import Transport
 from ._values import Data, Item, Json, Page, Range, bytes_in, covers, item_in, range_json, to_base64, to_keys
 
 ALL = Range()
@@ -36,7 +37,7 @@ class Calls:
     def run(self, body: Json, *, is_write: bool = False) -> Json:
         """Returns the answer to an operation of `/v1/op`."""
         request = Request("POST", "/v1/op", body=body | {"keyspace": self.keyspace}, is_write=is_write)
-        return self.transport.send(request, self.end()).json
+        return self.transport.here().send(request, self.end()).json
 
     def get_many(self, keys: list[bytes]) -> list[Item | None]:
         """Reads keys at one instant."""

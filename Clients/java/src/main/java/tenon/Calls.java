@@ -33,7 +33,7 @@ record Calls(Transport transport, String keyspace, long timeout, Long deadline, 
   }
 
   Json run(Json body, boolean isWrite) {
-    var request = new Transport.Request("POST", "/v1/op", "", body.with("keyspace", keyspace), isWrite, 0);
+    var request = new Attempts.Request("POST", "/v1/op", "", body.with("keyspace", keyspace), isWrite, 0);
     return transport.send(request, end()).json();
   }
 

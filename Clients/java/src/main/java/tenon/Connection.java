@@ -8,8 +8,9 @@ import java.net.*;
 import java.util.*;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongPredicate;
 import java.util.regex.Pattern;
-import javax.net.ssl.*;
+import javax.net.ssl.SSLSocketFactory;
 
 /**
  * A connection of HTTP/1.1. Source: RFC 9112.
@@ -24,9 +25,12 @@ final class Connection {
   private static final int BUFFER_BYTES = 16 << 10;
   private static final Pattern DECIMAL = Pattern.compile("\\d{1,9}"), HEXADECIMAL = Pattern.compile("\\p{XDigit}{1,7}");
 
+  /** The certificates of the connection; null for plain HTTP. */
+  final SSLSocketFactory tls;
   private final Socket socket = new Socket();
-  private final InputStream in;
-  private final OutputStream out;
+  private InputStream in;
+  private OutputStream out;
+  private LongPredicate keepsWaiting = since -> false;
   private final Map<String, String> headers = new HashMap<>();
   /** The bytes from {@code place} up to {@code filled} are unread. BufferedInputStream would lock for each byte. */
   private final byte[] buffer = new byte[BUFFER_BYTES];
@@ -37,31 +41,21 @@ final class Connection {
   /** The time at which the connection has entered its pool. */
   long idleSince;
 
-  Connection(URI node, SSLSocketFactory tls, int timeoutMillis) throws IOException {
-    boolean isSecure = node.getScheme().equals("https");
-    int port = node.getPort() >= 0 ? node.getPort() : isSecure ? 443 : 80;
-    try {
-      socket.connect(new InetSocketAddress(node.getHost(), port), timeoutMillis);
-      socket.setTcpNoDelay(true);
-      socket.setSoTimeout(timeoutMillis);
-      Socket top = isSecure ? tls.createSocket(socket, node.getHost(), port, true) : socket;
-      if (top instanceof SSLSocket secure) {
-        var parameters = secure.getSSLParameters();
-        parameters.setEndpointIdentificationAlgorithm("HTTPS");
-        secure.setSSLParameters(parameters);
-        secure.startHandshake();
-      }
-      in = top.getInputStream();
-      out = new BufferedOutputStream(top.getOutputStream(), BUFFER_BYTES);
-    } catch (IOException error) {
-      close();
-      throw error;
-    }
+  Connection(SSLSocketFactory tls) { this.tls = tls; }
+
+  /** Connects. TLS checks the name of the endpoint, not the address. */
+  void open(Endpoint endpoint, InetAddress address, int timeoutMillis) throws IOException {
+    socket.connect(new InetSocketAddress(address, endpoint.port), timeoutMillis);
+    socket.setTcpNoDelay(true);
+    socket.setSoTimeout(timeoutMillis);
+    Socket top = tls == null ? socket : Handshake.run(socket, endpoint, tls);
+    in = top.getInputStream();
+    out = new BufferedOutputStream(top.getOutputStream(), BUFFER_BYTES);
   }
 
   /** Sends a request, reads the head of its answer, and returns the status. */
   int exchange(String head, byte[] body, int silenceMillis) throws IOException {
-    allowSilence(silenceMillis);
+    socket.setSoTimeout(silenceMillis);
     var upload = new CompletableFuture<Void>();
     if (head.length() + body.length > BUFFER_BYTES) {
       upload.orTimeout(silenceMillis, TimeUnit.MILLISECONDS).whenComplete((done, late) -> {
@@ -84,7 +78,11 @@ final class Connection {
     return number(status.length > 1 ? status[1] : "", 10);
   }
 
-  void allowSilence(int millis) throws IOException { socket.setSoTimeout(millis); }
+  /** Lets each read of a stream ask {@code keepsWaiting} at this interval, with the start of the silence. */
+  void checkSilence(int intervalMillis, LongPredicate keepsWaiting) throws IOException {
+    socket.setSoTimeout(intervalMillis);
+    this.keepsWaiting = keepsWaiting;
+  }
 
   String header(String name) { return headers.getOrDefault(name, ""); }
 
@@ -121,10 +119,20 @@ final class Connection {
 
   private int nextByte() throws IOException {
     if (place == filled) {
-      if ((filled = in.read(buffer)) < 0) throw new EOFException("the connection was closed");
+      if ((filled = read()) < 0) throw new EOFException("the connection was closed");
       place = 0;
     }
     return buffer[place++] & 0xFF;
+  }
+
+  private int read() throws IOException {
+    for (long since = Transport.now(); ; ) {
+      try {
+        return in.read(buffer);
+      } catch (SocketTimeoutException silence) {
+        if (!keepsWaiting.test(since)) throw silence;
+      }
+    }
   }
 
   private String line() throws IOException {

@@ -1,32 +1,31 @@
 package tenon;
 
-import java.util.concurrent.*;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.function.IntPredicate;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
 
 /**
- * Finds the newest epoch among the endpoints (Rule C14). Nodes that a recovery has given up can still serve together,
+ * Finds the newest epoch among the nodes (Rule C14). Nodes that a recovery has given up can still serve together,
  * and their writes are lost. Times are milliseconds.
  */
 final class Epochs {
   /** A call starts a new roll call after the interval. It waits for the answers after twice the interval. */
   private static final long INTERVAL = 2_500, INTERVAL_MIN = 500;
-  /** The wait for the first answer, and from then on for the other answers. */
-  private static final long FIRST_WAIT = 3_000, FURTHER_WAIT = 600;
   private static final Pattern NUMBER = Pattern.compile("\\d{1,18}");
 
-  private final int endpoints;
-  private final IntPredicate ask;
+  private final Nodes nodes;
+  private final Lifetime lifetime;
+  private final Predicate<Node> ask;
   private final AtomicLong newest = new AtomicLong();
+  private final Mutex mutex = new Mutex();
   private long askedAt;
   private boolean isInDoubt = true;
-  private CompletableFuture<Void> awaited = CompletableFuture.completedFuture(null);
+  private RollCall awaited;
 
-  /** {@code ask} sends a request to an endpoint, and returns whether the endpoint has answered. */
-  Epochs(int endpoints, IntPredicate ask) {
-    this.endpoints = endpoints;
+  /** {@code ask} sends a request to a node, and returns whether the node has answered. */
+  Epochs(Nodes nodes, Lifetime lifetime, Predicate<Node> ask) {
+    this.nodes = nodes;
+    this.lifetime = lifetime;
     this.ask = ask;
   }
 
@@ -44,44 +43,22 @@ final class Epochs {
   boolean hasEnded(long epoch) { return epoch > 0 && epoch < newest(); }
 
   /** Lets the next attempt wait for a new roll call, because nodes may have restarted. */
-  synchronized void doubt() { isInDoubt |= Transport.now() - askedAt > INTERVAL_MIN; }
+  void doubt() { mutex.run(() -> isInDoubt |= Transport.now() - askedAt > INTERVAL_MIN); }
 
-  /** Asks the endpoints if that is due. A silent endpoint costs a call at most half of its time. */
+  /** Asks the nodes if that is due. A silent node costs a call at most half of its time. */
   void refresh(long deadline) {
-    CompletableFuture<Void> answers = askIfDue();
-    if (answers.isDone()) return;
-    try {
-      answers.copy().completeOnTimeout(null, (deadline - Transport.now()) / 2, TimeUnit.MILLISECONDS).get();
-    } catch (InterruptedException interrupt) {
-      Thread.currentThread().interrupt();
-    } catch (ExecutionException error) {
-      throw new AssertionError("a roll call has no failure", error);
-    }
+    if (nodes.all().size() == 1 && nodes.names.isEmpty()) return;
+    long now = Transport.now();
+    mutex.get(this::askIfDue).await(now + (deadline - now) / 2);
   }
 
-  private synchronized CompletableFuture<Void> askIfDue() {
+  private RollCall askIfDue() {
     long age = Transport.now() - askedAt;
-    if (endpoints == 1 || !isInDoubt && age <= INTERVAL) return awaited;
-    CompletableFuture<Void> answers = rollCall();
-    if (isInDoubt || age > 2 * INTERVAL) awaited = answers;
+    if (!isInDoubt && age <= INTERVAL) return awaited;
+    var rollCall = new RollCall(nodes, lifetime, ask);
+    if (isInDoubt || age > 2 * INTERVAL) awaited = rollCall;
     askedAt += age;
     isInDoubt = false;
     return awaited;
-  }
-
-  /** Asks all endpoints at once. The result is complete when each has answered, has failed, or has used up its time. */
-  private CompletableFuture<Void> rollCall() {
-    var answers = new CompletableFuture<Void>().completeOnTimeout(null, FIRST_WAIT, TimeUnit.MILLISECONDS);
-    var missing = new AtomicInteger(endpoints);
-    for (int place = 0; place < endpoints; place++) {
-      int endpoint = place;
-      var thread = new Thread(() -> {
-        if (ask.test(endpoint)) answers.completeOnTimeout(null, FURTHER_WAIT, TimeUnit.MILLISECONDS);
-        if (missing.decrementAndGet() == 0) answers.complete(null);
-      }, "tenon-epoch");
-      thread.setDaemon(true);
-      thread.start();
-    }
-    return answers;
   }
 }

@@ -121,7 +121,17 @@ public final class Keyspace extends PagedReads {
    * @param after a position, or a version in decimal digits; null for the present
    * @param inOrder whether the changes of all tablets come in the order of their versions
    */
-  public Watch watch(Range keys, String after, boolean inOrder) { return new Watch(calls, keys, after, inOrder); }
+  public Watch watch(Range keys, String after, boolean inOrder) { return watch(keys, after, inOrder, false); }
+
+  /**
+   * Follows the changes of a range like {@link #watch(Range, String, boolean)}.
+   *
+   * @param withProgress whether an event without changes comes every few seconds while the range is quiet. A program
+   *     that stores positions needs these events, because an old position leaves the retention.
+   */
+  public Watch watch(Range keys, String after, boolean inOrder, boolean withProgress) {
+    return new Watch(calls, keys, after, inOrder, withProgress);
+  }
 
   /** Acquires a lock, and renews it three times per lease. If it stays taken for the whole wait, this is a CONFLICT. */
   public Lock lock(Bytes key, Duration lease, Duration wait) {

@@ -1,9 +1,9 @@
 package tenon;
 
 import java.time.Duration;
+import tenon.Attempts.Reply;
+import tenon.Attempts.Request;
 import tenon.TenonException.Kind;
-import tenon.Transport.Reply;
-import tenon.Transport.Request;
 
 /**
  * A lock that this process holds until {@link #close}. A stalled holder cannot know that it has lost the lock. So only
@@ -17,7 +17,8 @@ public final class Lock implements AutoCloseable {
   private final Bytes key;
   private final long lease;
   private final Json grant;
-  private final Thread renewal = new Thread(this::renew, "tenon-lock");
+  private final Thread renewal;
+  private final Mutex mutex = new Mutex();
   private volatile long renewedAt;
   private volatile TenonException loss;
   private volatile boolean isClosed;
@@ -28,8 +29,7 @@ public final class Lock implements AutoCloseable {
     this.lease = lease;
     grant = reply.json();
     renewedAt = reply.sentAt() + grant.number("waitedMs");
-    renewal.setDaemon(true);
-    renewal.start();
+    renewal = calls.transport().lifetime.start("tenon-lock", this::renew);
   }
 
   static Lock acquire(Calls calls, Bytes key, long lease, Duration wait) {
@@ -57,13 +57,15 @@ public final class Lock implements AutoCloseable {
   /** Returns the fencing token, which rises from holder to holder. */
   public long token() { return grant.number("token"); }
 
-  /** Whether the lease still runs, as far as this process knows. */
-  public boolean isHeld() { return !isClosed && loss == null && Transport.now() < leaseEnd(); }
+  /** Whether the lease still runs and is renewed, as far as this process knows. */
+  public boolean isHeld() { return isRenewed() && hasLease(); }
 
   /** Releases the lock. Fails as LOCK_LOST if it was not renewed in time, and as DENIED if it may stay. */
-  @Override public synchronized void close() {
+  @Override public void close() { mutex.run(this::release); }
+
+  private void release() {
     if (isClosed) return;
-    var lost = isHeld() ? null : new TenonException(Kind.LOCK_LOST, "the lock was not renewed in time", loss);
+    var lost = hasLease() ? null : new TenonException(Kind.LOCK_LOST, "the lock was not renewed in time", loss);
     isClosed = true;
     renewal.interrupt();
     boolean wasInterrupted = Thread.interrupted();
@@ -82,19 +84,23 @@ public final class Lock implements AutoCloseable {
     return calls.path("lock") + "/" + Calls.escaped(key) + "?" + query + "&";
   }
 
+  private boolean isRenewed() { return !isClosed && !calls.transport().lifetime.isOver(); }
+
+  private boolean hasLease() { return loss == null && Transport.now() < leaseEnd(); }
+
   /** The holder stops a tenth of the lease early, because clocks differ. */
   private long leaseEnd() { return renewedAt + lease / 10 * 9; }
 
   private void renew() {
     var request = new Request("PUT", target(calls, key, "holder=" + holder() + "&leaseMs=" + lease), false, 0);
     try {
-      while (!isClosed) {
-        Transport.pause(Math.max(renewedAt + lease / 3 - Transport.now(), 0));
+      while (isRenewed()) {
+        calls.transport().lifetime.pause(renewedAt + lease / 3 - Transport.now());
         // A silent node must leave time to ask the other nodes.
-        renewedAt = calls.transport().send(request, leaseEnd(), lease / 5).sentAt();
+        renewedAt = calls.transport().send(request, leaseEnd(), lease / 5, this::isRenewed).sentAt();
       }
     } catch (TenonException error) {
-      loss = error;
+      if (isRenewed()) loss = error;
     }
   }
 }

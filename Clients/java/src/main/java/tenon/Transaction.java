@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.US_ASCII;
 
 import java.time.Duration;
 import java.util.*;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import tenon.TenonException.Kind;
 
@@ -32,21 +33,26 @@ public final class Transaction implements Reads {
   private final List<Json> steps = new ArrayList<>();
   private final Map<Bytes, List<Json>> stepsOfKey = new HashMap<>();
   private final Map<Bytes, Bytes> holders = new HashMap<>();
+  private final Mutex mutex = new Mutex();
   private boolean isOver;
 
   private Transaction(Calls calls) { this.calls = calls; }
 
-  @Override public synchronized List<Optional<Item>> getMany(List<Bytes> keys) {
-    requireRunning();
-    List<Bytes> missing = keys.stream().distinct().filter(key -> !knows(key)).toList();
-    var found = calls.getMany(missing).iterator();
-    missing.forEach(key -> reads.put(key, found.next()));
-    return keys.stream().map(this::item).toList();
+  @Override public List<Optional<Item>> getMany(List<Bytes> keys) {
+    return running(() -> {
+      List<Bytes> missing = keys.stream().distinct().filter(key -> !knows(key)).toList();
+      var found = calls.getMany(missing).iterator();
+      missing.forEach(key -> reads.put(key, found.next()));
+      return keys.stream().map(this::item).toList();
+    });
   }
 
   /** Reads a range. If another client changes it, up to the item at the limit, the function runs again. */
-  @Override public synchronized List<Item> scan(Range keys, int limit, boolean reverse) {
-    requireRunning();
+  @Override public List<Item> scan(Range keys, int limit, boolean reverse) {
+    return running(() -> readPages(keys, limit, reverse));
+  }
+
+  private List<Item> readPages(Range keys, int limit, boolean reverse) {
     List<Item> items = List.of();
     String cursor = null;
     // The run's own deletions can hide many stored keys, so the pages grow.
@@ -96,16 +102,12 @@ public final class Transaction implements Reads {
   }
 
   /** Stores a value under a new key, in the order of commits. The run cannot read it. */
-  public synchronized void append(Bytes prefix, Bytes value) {
-    requireRunning();
-    steps.add(new Json().with("op", "append").with("prefix64", prefix).with("value64", value));
+  public void append(Bytes prefix, Bytes value) {
+    running(() -> steps.add(new Json().with("op", "append").with("prefix64", prefix).with("value64", value)));
   }
 
   /** Lets the transaction fail as LOCK_LOST unless this lock of its keyspace is still held. */
-  public synchronized void require(Lock lock) {
-    requireRunning();
-    holders.put(lock.key(), Bytes.of(lock.holder()));
-  }
+  public void require(Lock lock) { running(() -> holders.put(lock.key(), Bytes.of(lock.holder()))); }
 
   /**
    * Runs {@code work} until a run is committed. If a run without writes fails its check, the next run reads at the
@@ -139,19 +141,23 @@ public final class Transaction implements Reads {
       if (Transport.now() + 2 * pause >= deadline) {
         throw Kind.CONFLICT.error("other clients changed the read keys until the deadline");
       }
-      if (!tx.steps.isEmpty() || earlier != null) Transport.pause(pause);
+      if (!tx.steps.isEmpty() || earlier != null) calls.transport().lifetime.pause(pause);
       earlier = tx.steps.isEmpty() ? tx : null;
     }
   }
 
-  private void requireRunning() {
-    if (isOver) throw Kind.INVALID.error("the transaction is over: use it only until its function returns");
+  private <T> T running(Supplier<T> step) {
+    return mutex.get(() -> {
+      if (isOver) throw Kind.INVALID.error("the transaction is over: use it only until its function returns");
+      return step.get();
+    });
   }
 
-  private synchronized void write(Bytes key, Json step) {
-    requireRunning();
-    steps.add(step);
-    stepsOfKey.computeIfAbsent(key, absent -> new ArrayList<>()).add(step);
+  private void write(Bytes key, Json step) {
+    running(() -> {
+      steps.add(step);
+      return stepsOfKey.computeIfAbsent(key, absent -> new ArrayList<>()).add(step);
+    });
   }
 
   private boolean knows(Bytes key) {
@@ -215,14 +221,16 @@ public final class Transaction implements Reads {
   }
 
   /** Commits, or only checks the reads. Returns null after a success, or the version at which a read was outdated. */
-  private synchronized Long finish(boolean keepsWrites, Transaction earlier) {
-    isOver = true;
-    if (!keepsWrites) steps.clear();
-    if (steps.isEmpty() && holders.isEmpty() && !needsCheck(earlier)) return null;
-    Json answer = send(holders, steps, !steps.isEmpty());
-    if (answer.is("succeeded")) return null;
-    throwIfFinal();
-    return answer.number("version");
+  private Long finish(boolean keepsWrites, Transaction earlier) {
+    return mutex.get(() -> {
+      isOver = true;
+      if (!keepsWrites) steps.clear();
+      if (steps.isEmpty() && holders.isEmpty() && !needsCheck(earlier)) return null;
+      Json answer = send(holders, steps, !steps.isEmpty());
+      if (answer.is("succeeded")) return null;
+      throwIfFinal();
+      return answer.number("version");
+    });
   }
 
   /**

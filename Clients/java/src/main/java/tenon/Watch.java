@@ -3,6 +3,8 @@ package tenon;
 import java.io.IOException;
 import java.util.List;
 import java.util.Optional;
+import tenon.Attempts.Reply;
+import tenon.Attempts.Request;
 
 /** The changes of a range. A watch reports each change once, also if nodes fail. */
 public final class Watch implements AutoCloseable {
@@ -18,21 +20,29 @@ public final class Watch implements AutoCloseable {
   /** All keys of the range were deleted. */
   public record DeleteRange(Range keys) implements Change {}
 
-  /** The changes of one version. A new watch after the position continues behind them. */
+  /**
+   * The changes of one version. A new watch after the position continues behind them. A report of progress has no
+   * changes, and the version 0.
+   */
   public record Event(long version, List<Change> changes, String position) {}
 
   /** A node reports its progress several times within the longest silence. */
   private static final int SILENCE_MILLIS_MAX = 10_000, PAUSE_MILLIS = 20;
+  /** After each such silence, the watch checks whether its node has stalled. */
+  private static final int CHECK_INTERVAL_MILLIS = 500;
 
   private final Calls calls;
   private final String target;
-  private volatile Transport.Reply reply;
+  private final boolean withProgress;
+  private final Mutex mutex = new Mutex();
+  private volatile Reply reply;
   private volatile String position;
   private volatile boolean isClosed;
 
-  Watch(Calls calls, Range keys, String after, boolean inOrder) {
+  Watch(Calls calls, Range keys, String after, boolean inOrder, boolean withProgress) {
     if (after != null && !after.matches("[!-~]+")) throw new IllegalArgumentException(after + " is no position");
     this.calls = calls;
+    this.withProgress = withProgress;
     target = calls.path("watch") + "?inOrder=" + inOrder + "&from=" + Calls.escaped(keys.from())
         + (keys.to() == null ? "&" : "&to=" + Calls.escaped(keys.to()) + "&");
     position = after;
@@ -40,13 +50,13 @@ public final class Watch implements AutoCloseable {
   }
 
   /** Waits for the next event; empty after {@link #close}. After a failure as UNAVAILABLE, you can call it again. */
-  public synchronized Optional<Event> next() {
-    for (Json message = receive(); message != null; message = receive()) {
-      if (!"change".equals(message.text("event"))) continue;
-      List<Change> changes = message.list("changes").stream().map(Watch::change).toList();
-      return Optional.of(new Event(message.number("version"), changes, position));
+  public Optional<Event> next() {
+    try {
+      return mutex.get(this::nextEvent);
+    } catch (TenonException error) {
+      if (isClosed || calls.transport().lifetime.isOver()) return Optional.empty();
+      throw error;
     }
-    return Optional.empty();
   }
 
   /** Returns the position behind all events so far. It also advances while no key changes. */
@@ -55,25 +65,38 @@ public final class Watch implements AutoCloseable {
   /** Ends the watch, also while another thread waits for an event. */
   @Override public void close() {
     isClosed = true;
-    Transport.Reply open = reply;
+    Reply open = reply;
     if (open != null && open.stream() != null) open.stream().close();
+  }
+
+  private Optional<Event> nextEvent() {
+    if (calls.transport().lifetime.isOver()) close();
+    for (Json message = receive(); message != null; message = receive()) {
+      String kind = message.text("event");
+      if (withProgress && "progress".equals(kind)) return Optional.of(new Event(0, List.of(), position));
+      if (!"change".equals(kind)) continue;
+      List<Change> changes = message.list("changes").stream().map(Watch::change).toList();
+      return Optional.of(new Event(message.number("version"), changes, position));
+    }
+    return Optional.empty();
   }
 
   /** Returns the next message of any node; null if the watch is closed. */
   private Json receive() {
-    for (long deadline = 0; !isClosed; Transport.pause(PAUSE_MILLIS)) {
+    for (long deadline = 0; !isClosed; calls.transport().lifetime.pause(PAUSE_MILLIS)) {
       if (reply == null) {
         if (deadline == 0) deadline = calls.end();
         String headers = position == null ? "" : "Last-Event-ID: " + position + "\r\n";
-        reply = calls.transport().send(new Transport.Request("GET", target, headers, null, false, 0), deadline);
+        var request = new Request("GET", target, headers, null, false, 0);
+        reply = calls.transport().send(request, deadline, Transport.PATIENCE_MAX, () -> !isClosed);
       }
-      Json message = isClosed || Thread.currentThread().isInterrupted() ? new Json() : readEvent(reply.stream());
+      Json message = isClosed || Thread.currentThread().isInterrupted() ? new Json() : readEvent(reply);
       if (calls.transport().isOutdated(reply)) message = new Json();
       if (message.is("ok")) {
         position = message.text("position");
         return message;
       }
-      if (!isClosed) calls.transport().leave(reply.node());
+      if (!isClosed) calls.transport().nodes.leave(reply.node());
       if (reply.stream() != null) reply.stream().close();
       reply = null;
       if (message.has("error") && !TenonException.of(message, null).isPassing()) throw TenonException.of(message, null);
@@ -81,11 +104,13 @@ public final class Watch implements AutoCloseable {
     return null;
   }
 
-  /** Returns an empty object if the stream breaks. Only an empty line completes an event. */
-  private static Json readEvent(Connection stream) {
+  /** Returns an empty object if the stream breaks, or if its node stalls. Only an empty line completes an event. */
+  private Json readEvent(Reply open) {
+    Connection stream = open.stream();
     if (stream == null) return new Json();
     try {
-      stream.allowSilence(SILENCE_MILLIS_MAX);
+      stream.checkSilence(CHECK_INTERVAL_MILLIS, since ->
+          Transport.now() - since < SILENCE_MILLIS_MAX && !calls.transport().findsSilent(open.node(), since));
       for (String data = null; ; ) {
         String line = stream.bodyUpTo('\n');
         if (line.startsWith("data:")) data = line.substring("data:".length());

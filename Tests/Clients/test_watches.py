@@ -1,0 +1,50 @@
+"""Watches whose streams are quiet: because no key changes, or because their node has stalled."""
+
+import time
+
+from commands import eventually
+from conductor import Driver
+from harness import LibraryTest
+
+# After this time, a watch leaves any silent stream.
+SILENCE_SECONDS_MAX = 10
+
+
+class Watches(LibraryTest):
+    def test_a_quiet_watch_reports_its_progress_only_on_request(self) -> None:
+        asking, plain = self.drivers(), self.drivers()
+
+        def check(driver: Driver) -> None:
+            key, received = f"quiet/{id(driver)}", bytearray()
+            proxy = self.proxy()
+            proxy.rewrite = lambda piece: received.extend(piece) or piece
+            driver.connect(self.cluster, endpoints=[proxy.url])
+            self.assertEqual(driver.ask("watch", prefix=key, withProgress=driver in asking), "open")
+            driver.send("next")
+            eventually(lambda: b"event: progress" in received, what="the node reports its progress")
+            self.assertEqual(self.ask("PUT", f"/v1/kv/default/{key}", "1").status, 200)
+            event = driver.receive()
+            if driver in asking:
+                self.assertEqual(event["changes"], [])
+                self.assertEqual(driver.ask("end"), "closed")
+                self.assertEqual(driver.ask("watch", prefix=key, after=event["position"]), "open")
+                event = driver.ask("next")
+            self.assertEqual(event["changes"], [["put", key, "1"]])
+
+        self.at_once(check, asking + plain)
+
+    def test_a_watch_leaves_a_stalled_node_before_the_longest_silence(self) -> None:
+        def leaves(driver: Driver) -> bool:
+            key, stalling = f"stalled/{driver.name}", self.proxy()
+            driver.connect(self.cluster, endpoints=[stalling.url, self.cluster.origins["n1"]])
+            self.assertEqual(driver.ask("watch", prefix=key), "open")
+            stalling.rewrite = lambda _: b""
+            self.assertEqual(self.ask("PUT", f"/v1/kv/default/{key}", "1").status, 200)
+            start = time.monotonic()
+            self.assertEqual(driver.ask("next")["changes"], [["put", key, "1"]])
+            is_early = time.monotonic() - start < SILENCE_SECONDS_MAX
+            self.assertEqual(driver.ask("end"), "closed")
+            return is_early
+
+        # A busy machine can delay an attempt.
+        self.at_once(lambda driver: eventually(lambda: leaves(driver), what="the watch leaves early"))
