@@ -173,6 +173,8 @@ def run(keys, command, lock=None, watch=None):
                 serve(str(held.token), lambda inner: run(keys, inner, lock=held))
         case "idle":
             time.monotonic = lambda before=time.monotonic: before() + command["ms"] / 1000
+        case "jump":
+            time.time = lambda before=time.time: before() + command["ms"] / 1000
         case "isHeld":
             return lock.is_held
         case "guarded":

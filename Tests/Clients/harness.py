@@ -1,7 +1,9 @@
 """The means for tests of the two libraries over HTTP: drivers, proxies and made-up answers."""
 
+import atexit
 import concurrent.futures
 import contextlib
+import functools
 import json
 import re
 import ssl
@@ -10,10 +12,13 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
-from cluster import ClusterTest
+from cluster import ClusterTest, HTTPCluster
 from commands import eventually
 from conductor import SOURCES, Driver, started
 from proxy import Proxy
+
+# The shared node accepts these names in the header Host.
+NAME, NAME_WITH_UNDERSCORE = "tenon.test", "tenon_db.test"
 
 
 def reply(status: int, body: str, headers: str = "") -> bytes:
@@ -24,10 +29,15 @@ def refusal(status: int, error: str, headers: str = "", message: str = "made up"
     return reply(status, json.dumps({"ok": False, "error": error, "outcome": outcome, "message": message}), headers)
 
 
-class LibraryTest(ClusterTest):
-    """Tests that share one node."""
+@functools.cache
+def shared_node() -> HTTPCluster:
+    cluster = HTTPCluster("--nodes", 1, settings=[f"http-host={NAME},{NAME_WITH_UNDERSCORE}"])
+    atexit.register(cluster.stop)
+    return cluster
 
-    options = ("--nodes", 1)
+
+class LibraryTest(ClusterTest):
+    """Tests that run the same checks with Python and Java."""
 
     def drivers(self, **environment: str) -> list[Driver]:
         return [self.enterContext(started(name, **environment)) for name in SOURCES]
@@ -69,3 +79,12 @@ class LibraryTest(ClusterTest):
 
         # A further timeout on a busy machine changes the outcome.
         return eventually(attempt, what=f"{driver.name} reports {error}, {outcome}", despite=(AssertionError,), pause=1)
+
+
+class OneNodeTest(LibraryTest):
+    """Tests that never harm their node. All such classes share it, because a start takes seconds."""
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = shared_node()
+        cls.ask = cls.cluster.ask

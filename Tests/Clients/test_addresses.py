@@ -7,15 +7,12 @@ from pathlib import Path
 
 from commands import eventually, free_port, run
 from conductor import SOURCES, Driver, started
-from harness import LibraryTest, reply
+from harness import NAME, NAME_WITH_UNDERSCORE, OneNodeTest, reply
 
-NAME = "tenon_db.test"
 Naming = Callable[..., None]
 
 
-class Addresses(LibraryTest):
-    options = (*LibraryTest.options, "--serve-option", f"http-host={NAME},tenon.test")
-
+class Addresses(OneNodeTest):
     def with_names(self, check: Callable[[Driver, int, Naming], None]) -> None:
         """Gives `check` a driver, a free port, and a function that sets the addresses of all names."""
         files: dict[str, Path] = {name: self.folder() / "hosts" for name in SOURCES}
@@ -23,7 +20,8 @@ class Addresses(LibraryTest):
         def prepared(driver: Driver) -> None:
             def name(*addresses: str) -> None:
                 draft = files[driver.name].with_suffix(".new")
-                draft.write_text("".join(f"{each} {host}\n" for each in addresses for host in (NAME, "tenon.test", "other_db.test")))
+                hosts = NAME, NAME_WITH_UNDERSCORE, "other_db.test"
+                draft.write_text("".join(f"{each} {host}\n" for each in addresses for host in hosts))
                 draft.replace(files[driver.name])
 
             check(driver, free_port(), name)
@@ -35,7 +33,7 @@ class Addresses(LibraryTest):
             name("127.0.0.2", "127.0.0.3", "127.0.0.4")
             self.enterContext(socket.create_server(("127.0.0.3", port)))
             self.proxy(host="127.0.0.4", port=port)
-            driver.connect(self.cluster, endpoints=[f"http://tenon.test:{port}"])
+            driver.connect(self.cluster, endpoints=[f"http://{NAME}:{port}"])
             self.assertEqual(driver.ask("add", key=f"passing/{driver.name}", amount=1), 1)
 
         self.with_names(check)
@@ -43,7 +41,7 @@ class Addresses(LibraryTest):
     def test_a_client_follows_a_name_to_new_addresses(self) -> None:
         def check(driver: Driver, port: int, name: Naming) -> None:
             name("127.0.0.2")
-            driver.connect(self.cluster, endpoints=[f"http://tenon.test:{port}"])
+            driver.connect(self.cluster, endpoints=[f"http://{NAME}:{port}"])
             self.assert_fails(driver.ask("get", key="absent", timeoutMs=100), "unavailable")
             self.proxy(host="127.0.0.3", port=port)
             name("127.0.0.3")
@@ -57,7 +55,7 @@ class Addresses(LibraryTest):
             self.proxy(host="127.0.0.2", port=port)
             survivor = self.proxy(host="127.0.0.3", port=port)
             survivor.epoch_fate = lambda _: reply(200, '{"ok":true}', f"Tenon-Epoch: {1 << 32}\r\n")
-            driver.connect(self.cluster, endpoints=[f"http://tenon.test:{port}"], timeoutMs=300)
+            driver.connect(self.cluster, endpoints=[f"http://{NAME}:{port}"], timeoutMs=300)
             eventually(lambda: "ended" in str(driver.ask("get", key="absent")), what="the client knows the newer epoch")
 
         self.with_names(check)
@@ -65,7 +63,7 @@ class Addresses(LibraryTest):
     def test_plain_http_does_not_follow_a_name_beyond_loopback(self) -> None:
         def check(driver: Driver, port: int, name: Naming) -> None:
             name("127.0.0.2")
-            driver.connect(self.cluster, endpoints=[f"http://tenon.test:{port}"], timeoutMs=800)
+            driver.connect(self.cluster, endpoints=[f"http://{NAME}:{port}"], timeoutMs=800)
             # 0.0.0.0 is no loopback address, but it leads to this machine.
             proxy = self.proxy(port=port)
             name("0.0.0.0")
@@ -79,19 +77,19 @@ class Addresses(LibraryTest):
     def test_a_name_can_have_an_underscore(self) -> None:
         pem, key = (self.folder() / file for file in ("front.pem", "front.key"))
         kind = "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"
-        names = "-subj", "/CN=front", "-addext", f"subjectAltName=DNS:{NAME}"
+        names = "-subj", "/CN=front", "-addext", f"subjectAltName=DNS:{NAME_WITH_UNDERSCORE}"
         run("openssl", "req", "-x509", *kind, *names, "-out", pem, "-keyout", key)
         tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
         tls.load_cert_chain(pem, key)
 
         def check(driver: Driver, port: int, name: Naming) -> None:
             name("127.0.0.1")
-            driver.connect(self.cluster, endpoints=[f"http://{NAME}:{self.cluster.address('n1')[1]}"])
+            driver.connect(self.cluster, endpoints=[f"http://{NAME_WITH_UNDERSCORE}:{self.cluster.address('n1')[1]}"])
             self.assertIsNone(driver.ask("get", key="absent"))
             self.proxy(tls=tls, port=port)
-            driver.connect(self.cluster, endpoints=[f"https://{NAME}:{port}"], ca=str(pem))
+            driver.connect(self.cluster, endpoints=[f"https://{NAME_WITH_UNDERSCORE}:{port}"], ca=str(pem))
             self.assertIsNone(driver.ask("get", key="absent"))
-            for host, ca in ("other_db.test", pem), (NAME, self.cluster.folder / "certs/admin/ca.pem"):
+            for host, ca in ("other_db.test", pem), (NAME_WITH_UNDERSCORE, self.cluster.folder / "certs/admin/ca.pem"):
                 driver.connect(self.cluster, endpoints=[f"https://{host}:{port}"], ca=str(ca))
                 self.assert_fails(driver.ask("get", key="absent"), "denied")
 

@@ -7,13 +7,13 @@ from pathlib import Path
 
 from commands import eventually
 from conductor import Driver
-from harness import LibraryTest
+from harness import OneNodeTest
 from proxy import Proxy
 
 OWN = "client.pem", "client.key"
 
 
-class Certificates(LibraryTest):
+class Certificates(OneNodeTest):
     @classmethod
     def setUpClass(cls) -> None:
         super().setUpClass()

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 
 from commands import eventually
 from conductor import Driver, started
-from harness import LibraryTest, refusal, reply
+from harness import OneNodeTest, refusal, reply
 
 # A node refuses a key that is older than 600 s, or more than 1 s ahead.
 SLOW, FAST = -720, 3600
@@ -26,7 +26,7 @@ def ahead(lead: float) -> Callable[[], bytes]:
     return answer
 
 
-class Clocks(LibraryTest):
+class Clocks(OneNodeTest):
     def skewed(self, **clock: str) -> list[Driver]:
         (library,) = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
         clock |= {"LD_PRELOAD": library, "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
@@ -63,6 +63,19 @@ class Clocks(LibraryTest):
     def test_a_fast_clock_stops_no_write(self) -> None:
         drivers = self.skewed(FAKETIME=f"{FAST:+}s")
         self.at_once(lambda driver: [self.assert_writes(driver, lead) for lead in (None, SLOW, FAST)], drivers)
+
+    def test_a_clock_that_jumps_back_stops_no_write(self) -> None:
+        file = self.folder() / "offset"
+        file.write_text("+0s")
+        # libfaketime would move both clocks of Python, so its driver moves the wall clock itself.
+        _, java = self.skewed(FAKETIME_TIMESTAMP_FILE=str(file), FAKETIME_NO_CACHE="1")
+        python = self.enterContext(started("Python"))
+        for driver in python, java:
+            driver.connect(self.cluster)
+            self.assertIsInstance(driver.ask("put", key="a", value="before"), str)
+        file.write_text(f"{SLOW:+}s")
+        self.assertEqual(python.ask("jump", ms=SLOW * 1000), "closed")
+        self.at_once(lambda driver: self.assertIsInstance(driver.ask("put", key="a", value="after"), str), [python, java])
 
     def test_the_clock_of_a_proxy_stops_no_write(self) -> None:
         self.at_once(lambda driver: [self.assert_writes(driver, lead) for lead in (5, SLOW, FAST)])

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from commands import PATIENCE, eventually, run
 from conductor import SOURCES, Driver, compiled
-from harness import LibraryTest
+from harness import OneNodeTest
 
 FORK_WHILE_LOCKED = """
 import gc, os, signal, sys, threading, types, tenon
@@ -38,7 +38,7 @@ os._exit(os.wait()[1] != 0)
 """
 
 
-class Threads(LibraryTest):
+class Threads(OneNodeTest):
     def test_close_ends_watches_renewals_threads_and_connections(self) -> None:
         def check(driver: Driver) -> None:
             proxies = self.proxy(), self.proxy()

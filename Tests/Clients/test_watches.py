@@ -4,13 +4,13 @@ import time
 
 from commands import eventually
 from conductor import Driver
-from harness import LibraryTest
+from harness import OneNodeTest
 
 # After this time, a watch leaves any silent stream.
 SILENCE_SECONDS_MAX = 10
 
 
-class Watches(LibraryTest):
+class Watches(OneNodeTest):
     def test_a_quiet_watch_reports_its_progress_only_on_request(self) -> None:
         asking, plain = self.drivers(), self.drivers()
 
