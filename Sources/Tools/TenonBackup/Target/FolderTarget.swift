@@ -21,8 +21,7 @@ struct FolderTarget: BackupTarget {
         let (folder, temporary) = (FolderTarget.parent(of: path), path + Self.temporarySuffix)
         // Only a new backup creates its folder. Otherwise, the agent could fill the empty mount
         // point of a disk that is away.
-        if name == BackupLabel.name { try create(description) }
-        try create(folder)
+        if folder != description || name == BackupLabel.name { try create(folder) }
         do {
             try with(temporary, O_WRONLY | O_CREAT | O_TRUNC) { try store(bytes, in: $0, path) }
             try require(unsafe rename(temporary, path) == 0, "rename", path)
