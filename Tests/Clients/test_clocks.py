@@ -2,11 +2,9 @@
 
 import email.utils
 import glob
-import itertools
 import re
 import time
 from collections.abc import Callable
-from datetime import UTC, datetime
 
 from commands import eventually
 from conductor import Driver, started
@@ -19,66 +17,120 @@ SLOW, FAST = -720, 3600
 def ahead(lead: float) -> Callable[[], bytes]:
     """Returns a refusal by a node whose clock is `lead` seconds behind."""
 
-    def answer() -> bytes:
-        now = datetime.fromtimestamp(time.time() - lead, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
-        return refusal(422, "invalid", message=f"the Idempotency-Key is ahead of the cluster's time, {now}: correct it")
+    message = "the Idempotency-Key is ahead of the cluster's time"
+    return lambda: refusal(422, "invalid", f"Tenon-Time: {int(time.time() - lead)}\r\n", message)
 
-    return answer
+
+def with_date(piece: bytes, lead: int) -> bytes:
+    """Replaces the header Date, as a proxy does whose clock is `lead` seconds ahead."""
+    date = email.utils.formatdate(time.time() + lead, usegmt=True)
+    return re.sub(rb"(?im)^Date: [^\r]*", f"Date: {date}".encode(), piece)
+
+
+def of_older_node(piece: bytes) -> bytes:
+    return re.sub(rb"(?im)^Tenon-Time: .*\n", b"", piece)
 
 
 class Clocks(OneNodeTest):
-    def skewed(self, **clock: str) -> list[Driver]:
+    def skewed(self, lead: int) -> tuple[list[Driver], Callable[[int], None]]:
+        """Returns drivers whose wall clocks are `lead` seconds ahead, and a function that lets these clocks jump."""
         (library,) = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-        clock |= {"LD_PRELOAD": library, "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
-        # With libfaketime, Python can sleep only on a faked monotonic clock, and Java only on the real one.
-        kinds = ("Python", "0"), ("Java", "1")
-        return [self.enterContext(started(name, FAKETIME_DONT_FAKE_MONOTONIC=is_real, **clock)) for name, is_real in kinds]
+        file, offsets = self.folder() / "offset", []
+        # With libfaketime, Python either cannot sleep or never ends a timed wait. So its driver moves the clock itself.
+        python = self.enterContext(started("Python"))
+        python.connect(self.cluster)
 
-    def assert_writes(self, driver: Driver, proxy_lead: int | None) -> None:
-        """Writes with a new client, through a proxy that replaces Date unless its lead is None."""
+        def jump(seconds: int) -> None:
+            offsets.append(seconds)
+            file.with_suffix(".new").write_text(f"{sum(offsets):+}s")
+            file.with_suffix(".new").replace(file)
+            self.assertEqual(python.ask("jump", ms=seconds * 1000), "closed")
+
+        jump(lead)
+        clock = {"FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
+        java = self.enterContext(started("Java", LD_PRELOAD=library, FAKETIME_TIMESTAMP_FILE=str(file), **clock))
+        return [python, java], jump
+
+    def assert_writes(self, driver: Driver, rewrite: Callable[[bytes], bytes], refusals_max: int = 0) -> None:
+        """Writes with a new client, through a proxy that rewrites the answers."""
         answers: list[bytes] = []
-        proxy, zones = self.proxy(answers.append), itertools.cycle(["GMT", "+0000"])
-
-        def with_own_date(piece: bytes) -> bytes:
-            # The spelling changes, so that a library reads the header of each answer.
-            date = email.utils.formatdate(time.time() + proxy_lead, usegmt=True).replace("GMT", next(zones))
-            return re.sub(rb"(?im)^Date: [^\r]*", f"Date: {date}".encode(), piece)
+        proxy = self.proxy(answers.append)
+        proxy.rewrite = rewrite
 
         def writes() -> bool:
             answers.clear()
             driver.connect(self.cluster, endpoints=[proxy.url])
             self.assertIsInstance(driver.ask("put", key=driver.name, value="0"), str)
             self.assertEqual([driver.ask("add", key=driver.name, amount=1) for _ in range(4)], [1, 2, 3, 4])
-            return sum(answer.startswith(b"HTTP/1.1 422") for answer in answers) <= 1
+            return sum(answer.startswith(b"HTTP/1.1 422") for answer in answers) <= refusals_max
 
-        if proxy_lead is not None:
-            proxy.rewrite = with_own_date
         # If an attempt times out on a busy machine, its key must stay, and the call can fail.
-        eventually(writes, what=f"a client writes behind a proxy with the lead {proxy_lead}", despite=(AssertionError,))
+        eventually(writes, what="a client writes", despite=(AssertionError,), pause=1)
 
-    def test_a_slow_clock_stops_no_write(self) -> None:
-        drivers = self.skewed(FAKETIME=f"{SLOW:+}s")
-        self.at_once(lambda driver: [self.assert_writes(driver, lead) for lead in (None, 5)], drivers)
-
-    def test_a_fast_clock_stops_no_write(self) -> None:
-        drivers = self.skewed(FAKETIME=f"{FAST:+}s")
-        self.at_once(lambda driver: [self.assert_writes(driver, lead) for lead in (None, SLOW, FAST)], drivers)
-
-    def test_a_clock_that_jumps_back_stops_no_write(self) -> None:
-        file = self.folder() / "offset"
-        file.write_text("+0s")
-        # libfaketime would move both clocks of Python, so its driver moves the wall clock itself.
-        _, java = self.skewed(FAKETIME_TIMESTAMP_FILE=str(file), FAKETIME_NO_CACHE="1")
-        python = self.enterContext(started("Python"))
-        for driver in python, java:
-            driver.connect(self.cluster)
-            self.assertIsInstance(driver.ask("put", key="a", value="before"), str)
-        file.write_text(f"{SLOW:+}s")
-        self.assertEqual(python.ask("jump", ms=SLOW * 1000), "closed")
-        self.at_once(lambda driver: self.assertIsInstance(driver.ask("put", key="a", value="after"), str), [python, java])
+    def assert_any_proxy_suits(self, driver: Driver) -> None:
+        for lead in 0, 5, SLOW, FAST:
+            self.assert_writes(driver, lambda piece, lead=lead: with_date(piece, lead))
 
     def test_the_clock_of_a_proxy_stops_no_write(self) -> None:
-        self.at_once(lambda driver: [self.assert_writes(driver, lead) for lead in (5, SLOW, FAST)])
+        self.at_once(self.assert_any_proxy_suits)
+
+    def test_a_slow_clock_stops_no_write_behind_any_proxy(self) -> None:
+        self.at_once(self.assert_any_proxy_suits, self.skewed(SLOW)[0])
+
+    def test_a_fast_clock_stops_no_write_behind_any_proxy(self) -> None:
+        self.at_once(self.assert_any_proxy_suits, self.skewed(FAST)[0])
+
+    def test_an_error_of_a_proxy_does_not_replace_the_question_for_the_time(self) -> None:
+        def check(driver: Driver) -> None:
+            failing = [with_date(reply(502, "<html>", "Date: \r\n"), SLOW)]
+            proxy = self.proxy(lambda _: next(iter(failing), None))
+            driver.connect(self.cluster, endpoints=[proxy.url])
+            eventually(lambda: "502" in str(driver.ask("get", key="absent", timeoutMs=500)), what="the proxy fails")
+            failing.clear()
+            self.assertIsInstance(driver.ask("put", key="a", value="1"), str)
+
+        self.at_once(check, self.skewed(SLOW)[0])
+
+    def test_the_date_of_an_older_node_corrects_a_wrong_clock(self) -> None:
+        for lead in SLOW, FAST:
+            self.at_once(lambda driver: self.assert_writes(driver, of_older_node, refusals_max=1), self.skewed(lead)[0])
+
+    def test_a_date_no_longer_counts_after_a_node_has_sent_its_time(self) -> None:
+        def check(driver: Driver) -> None:
+            proxy = self.proxy()
+            driver.connect(self.cluster, endpoints=[proxy.url])
+            self.assertIsNone(driver.ask("get", key="absent"))
+            for lead in FAST, SLOW:
+                proxy.rewrite = lambda piece, lead=lead: with_date(of_older_node(piece), lead)
+                for _ in range(2):
+                    self.assertIsInstance(driver.ask("put", key="a", value="1"), str)
+
+        self.at_once(check)
+
+    def test_a_clock_that_jumps_back_stops_no_write(self) -> None:
+        drivers, jump = self.skewed(0)
+        for driver in drivers:
+            driver.connect(self.cluster)
+            self.assertIsInstance(driver.ask("put", key="a", value="before"), str)
+        jump(SLOW)
+        self.at_once(lambda driver: self.assertIsInstance(driver.ask("put", key="a", value="after"), str), drivers)
+
+    def test_a_clock_that_jumps_ahead_is_corrected_by_a_newer_and_by_an_older_node(self) -> None:
+        def writes(driver: Driver) -> None:
+            answer = driver.ask("put", key="a", value="after")
+            # If an attempt times out on a busy machine, its key must stay, and only the next call can succeed.
+            if isinstance(answer, dict) and answer["outcome"] == "unknown":
+                answer = driver.ask("put", key="a", value="after")
+            self.assertIsInstance(answer, str)
+
+        for rewrite in bytes, of_older_node:
+            (drivers, jump), proxy = self.skewed(0), self.proxy()
+            for driver in drivers:
+                driver.connect(self.cluster, endpoints=[proxy.url])
+                self.assertIsInstance(driver.ask("put", key="a", value="before"), str)
+            proxy.rewrite = lambda piece, rewrite=rewrite: with_date(rewrite(piece), SLOW)
+            jump(FAST)
+            self.at_once(writes, drivers)
 
     def test_a_proxy_need_not_pass_the_question_for_the_time(self) -> None:
         def check(driver: Driver) -> None:
@@ -97,7 +149,7 @@ class Clocks(OneNodeTest):
             for fates, error, outcome, keys in [
                 ([ahead(2), full], "diskFull", "notApplied", 2),
                 ([ahead(60), ahead(120)], "invalid", "notApplied", 2),
-                ([refusal(422, "invalid", "Date: Thu, 01 Jan 2015 00:00:00 GMT\r\n")], "invalid", "notApplied", 1),
+                ([refusal(422, "invalid", "Tenon-Time: 1\r\n")], "invalid", "notApplied", 1),
                 ([b"", ahead(600)], "invalid", "unknown", 1),
                 # The client waits until the cluster's time has reached its key.
                 ([b"", ahead(0.2), full], "diskFull", "unknown", 1),

@@ -8,7 +8,7 @@ import urllib.parse
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from ._clock import ClusterClock, Key, time_in_refusal
+from ._clock import ClusterClock, Key, Times, refuses_key_as_ahead
 from ._connection import Connection, Stream
 from ._epochs import Epochs
 from ._errors import Denied, Outcome, TenonError, TooLarge, Unavailable
@@ -51,7 +51,7 @@ class Reply:
     sent_at: float
     status: int
     epoch: int
-    date: str
+    times: Times
     json: Json = field(default_factory=dict)
     stream: tuple[Stream, Connection] | None = None
 
@@ -89,17 +89,12 @@ class Attempts:
         if reply.json and self.epochs.has_ended(reply.epoch):
             message = f"a recovery has ended the epoch of {node}: remove it from the endpoints"
             raise Failure(Unavailable(message, error_in(reply.json).outcome))
-        if reply.status == http.HTTPStatus.CONFLICT:
-            self.clock.trust_dates()
-        # A starting node does not know the cluster's time.
-        if reply.status != http.HTTPStatus.SERVICE_UNAVAILABLE:
-            self.clock.note(reply.date)
         if reply.stream or reply.json["ok"]:
             return reply
         failure = Failure(error_in(reply.json, request.body), reply.status, reply.json.get("retryAfterMs", 0) / 1000)
-        if key and (cluster_time := time_in_refusal(reply.json)):
-            self.clock.correct(cluster_time, reply.date)
-            failure.key_lead = key.time - cluster_time
+        if key and refuses_key_as_ahead(reply.json):
+            self.clock.set_back(reply.times)
+            failure.key_lead = key.time - self.clock.now()
         raise failure
 
     def prepare_write(self, node: Node, patience: float) -> None:
@@ -119,10 +114,9 @@ class Attempts:
         except Failure as failure:
             failure.error.outcome = Outcome.NOT_APPLIED
             raise
-        self.clock.note(reply.date)
 
     def ask_health(self, node: Node, patience: float) -> bool:
-        """Returns whether the node lives, and notes its epoch."""
+        """Returns whether the node lives, and notes its epoch and its time."""
         return bool(self._exchange(node, _HEALTH, None, patience).json.get("ok"))
 
     def _exchange(self, node: Node, request: Request, key: Key | None, patience: float) -> Reply:
@@ -133,13 +127,16 @@ class Attempts:
         tls = self._context(node)
         connection = node.take_idle(tls) or self._connect(node, tls, patience)
         connection.response_class = Stream if request.is_stream else http.client.HTTPResponse
-        sent_at, response = time.monotonic(), None
+        sent_at, asked_at, response = time.monotonic(), self.clock.now(), None
         try:
             connection.allow_silence(patience + request.wait + len(body) / _UPLOAD_BYTES_PER_SECOND_MIN)
             connection.request(request.method, node.endpoint.url.path.rstrip("/") + target, body, headers)
             response = connection.getresponse()
             epoch = self.epochs.note(response.getheader("Tenon-Epoch", ""))
-            reply = Reply(node, sent_at, response.status, epoch, response.getheader("Date", ""))
+            times = Times(response.getheader("Tenon-Time", ""), response.getheader("Date", ""))
+            if not self.epochs.has_ended(epoch):
+                self.clock.note(response.status, times, asked_at)
+            reply = Reply(node, sent_at, response.status, epoch, times)
             if isinstance(response, Stream) and response.getheader("Content-Type", "").startswith("text/event-stream"):
                 reply.stream = response, connection
                 return reply

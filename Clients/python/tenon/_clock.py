@@ -1,20 +1,21 @@
 """The cluster's time, which each idempotency key contains (Rule S3).
 
-A node refuses a key that is ahead before the write runs, and names the cluster's time. A key that is
-behind gets `SessionExpired`, which leaves the outcome unknown. So the estimate follows the latest of
-all clocks, and only a node's refusal sets it back.
+A node refuses a key that is ahead before the write runs. A key that is behind gets `SessionExpired`,
+which leaves the outcome unknown. So the estimate goes back only if it is ahead for certain.
 """
 
 import email.utils
 import re
 import time
 import uuid
-from datetime import datetime
+from http import HTTPStatus
 from typing import NamedTuple
 
 from ._values import Json
 
-_REFUSAL = re.compile(r"Idempotency-Key is ahead of the cluster's time, (\d{4}-\d\d-\d\dT[\d:.]+Z)")
+# The header Tenon-Time omits the fraction of its second, and can be 0.2 s old.
+_HEADER_LAG_SECONDS_MAX = 1.2
+_SECONDS = re.compile("[0-9]{1,11}")
 
 
 class Key(NamedTuple):
@@ -24,10 +25,16 @@ class Key(NamedTuple):
     time: float
 
 
-def time_in_refusal(answer: Json) -> float | None:
-    """Returns the cluster's time if a node has refused a key as ahead. Unlike Date, no proxy replaces it."""
-    found = answer.get("outcome") == "notApplied" and _REFUSAL.search(answer.get("message", ""))
-    return datetime.fromisoformat(found[1]).timestamp() if found else None
+class Times(NamedTuple):
+    """The headers Tenon-Time and Date of an answer. A missing header is empty."""
+
+    agreed: str
+    date: str
+
+
+def refuses_key_as_ahead(answer: Json) -> bool:
+    """Whether a node has refused a write because of the time in its key. Other refusals have the same status."""
+    return answer.get("outcome") == "notApplied" and "Idempotency-Key is ahead" in answer.get("message", "")
 
 
 class ClusterClock:
@@ -35,39 +42,43 @@ class ClusterClock:
 
     def __init__(self) -> None:
         self.is_set = False
-        """Whether an answer has had the chance to correct a slow clock of this machine."""
-        self._last_date = ""
-        # The header Date can come from a proxy, whose clock is ahead by at most these seconds.
-        self._date_lead = 0.0
+        """Whether an answer has had the chance to correct the clock of this machine."""
+        # Older nodes send only Date, which a proxy can replace.
+        self._needs_date = True
         self._set(time.time())
 
-    def new_key(self) -> Key:
-        """Returns a UUID of version 7. Source: RFC 9562, section 5.7."""
-        now = self._now()
-        return Key(f"{int(now * 1000):012x}7{uuid.uuid4().hex[13:]}", now)
-
-    def note(self, date: str) -> None:
-        """Takes the header Date of an answer."""
-        if date != self._last_date:
-            if (least := _seconds(date) - self._date_lead) > self._now():
-                self._set(least)
-            self._last_date = date
-        self.is_set = True
-
-    def correct(self, cluster_time: float, date: str) -> None:
-        """Takes the time and the header Date of a node's refusal."""
-        if (lead := _seconds(date) - cluster_time) > 0:
-            self._date_lead = max(self._date_lead, lead + 1)  # The header omits the fraction of its second.
-        self._set(cluster_time)
-
-    def trust_dates(self) -> None:
-        """Forgets the lead of a proxy after a key was too old, because the proxy may have been corrected."""
-        self._date_lead, self._last_date = 0.0, ""
-
-    def _now(self) -> float:
+    def now(self) -> float:
+        """Returns the estimate in seconds since 1970."""
         # The wall clock can jump back, and the monotonic clock stops while the machine sleeps.
         wall, monotonic = self._offsets
         return max(time.time() + wall, time.monotonic() + monotonic)
+
+    def new_key(self) -> Key:
+        """Returns a UUID of version 7. Source: RFC 9562, section 5.7."""
+        now = self.now()
+        return Key(f"{int(now * 1000):012x}7{uuid.uuid4().hex[13:]}", now)
+
+    def note(self, status: int, times: Times, asked_at: float) -> None:
+        """Takes the times of an answer. `asked_at` is the estimate before its request, because answers can be late."""
+        # A starting node does not know the cluster's time.
+        if status != HTTPStatus.SERVICE_UNAVAILABLE and (shown := self._read(times)):
+            was_ahead = not self._needs_date and asked_at > shown + _HEADER_LAG_SECONDS_MAX
+            if was_ahead or shown > self.now():
+                self._set(shown)
+        # A higher status can come from a proxy that reaches no node.
+        if status < HTTPStatus.INTERNAL_SERVER_ERROR:
+            self.is_set = True
+
+    def set_back(self, times: Times) -> None:
+        """Takes the times of an answer that refuses a key as ahead. Without a time, it undoes a wall clock's jump."""
+        self._set(self._read(times) or time.monotonic() + self._offsets[1])
+
+    def _read(self, times: Times) -> float:
+        """Returns the time that counts, or 0 for none. The first Tenon-Time ends the use of Date."""
+        if _SECONDS.fullmatch(times.agreed):
+            self._needs_date = False
+            return int(times.agreed)
+        return _seconds(times.date) if self._needs_date else 0
 
     def _set(self, now: float) -> None:
         self._offsets = now - time.time(), now - time.monotonic()

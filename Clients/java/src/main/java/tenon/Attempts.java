@@ -2,10 +2,10 @@ package tenon;
 
 import java.io.IOException;
 import java.net.SocketTimeoutException;
-import java.util.OptionalLong;
 import java.util.UUID;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLSocketFactory;
+import tenon.ClusterClock.Times;
 import tenon.TenonException.Kind;
 
 /**
@@ -21,7 +21,7 @@ final class Attempts {
   }
 
   /** An answer: JSON, or the open stream of a watch. The JSON is empty unless it is Tenon's. */
-  record Reply(Node node, long sentAt, int status, long epoch, String date, Json json, Connection stream) {}
+  record Reply(Node node, long sentAt, int status, long epoch, Times times, Json json, Connection stream) {}
 
   /** A failed attempt. */
   static final class Failure extends Exception {
@@ -75,16 +75,13 @@ final class Attempts {
       String message = "a recovery has ended the epoch of " + node + ": remove it from the endpoints";
       throw new Failure(Kind.UNAVAILABLE.error(message).inDoubt(!"notApplied".equals(json.text("outcome"))));
     }
-    if (reply.status == 409) clock.trustDates();
-    if (reply.status != 503) clock.note(reply.date); // A starting node does not know the cluster's time.
     if (reply.stream != null || json.is("ok")) return reply;
     var failure = new Failure(TenonException.of(json, request.body));
     failure.status = reply.status;
     failure.pause = json.number("retryAfterMs");
-    OptionalLong clusterTime = ClusterClock.timeInRefusal(json);
-    if (key != null && clusterTime.isPresent()) {
-      clock.correct(clusterTime.getAsLong(), reply.date);
-      failure.keyLead = ClusterClock.timeOf(key) - clusterTime.getAsLong();
+    if (key != null && ClusterClock.refusesKeyAsAhead(json)) {
+      clock.setBack(reply.times);
+      failure.keyLead = ClusterClock.timeOf(key) - clock.now();
     }
     throw failure;
   }
@@ -101,14 +98,13 @@ final class Attempts {
       Reply reply = exchange(node, HEALTH, null, patience);
       // A proxy need not pass this path on, so its own answer counts.
       if (reply.status == 503 && reply.json.has("outcome")) throw new Failure(TenonException.of(reply.json, null));
-      clock.note(reply.date);
     } catch (Failure failure) {
       failure.error.inDoubt(false);
       throw failure;
     }
   }
 
-  /** Returns whether the node lives, and notes its epoch. */
+  /** Returns whether the node lives, and notes its epoch and its time. */
   boolean askHealth(Node node, long patience) throws Failure {
     return exchange(node, HEALTH, null, patience).json.is("ok");
   }
@@ -128,18 +124,19 @@ final class Attempts {
         + "Content-Length: " + body.length + "\r\n\r\n";
     Connection connection = connection(node, patience);
     try {
-      long sentAt = Transport.now();
+      long sentAt = Transport.now(), askedAt = clock.now();
       long silence = patience + request.waits + body.length / UPLOAD_BYTES_PER_MILLI_MIN;
       int status = connection.exchange(head, body, (int) silence);
       long epoch = epochs.note(connection.header("tenon-epoch"));
-      String date = connection.header("date");
+      var times = new Times(connection.header("tenon-time"), connection.header("date"));
+      if (!epochs.hasEnded(epoch)) clock.note(status, times, askedAt);
       if (connection.header("content-type").startsWith("text/event-stream")) {
-        return new Reply(node, sentAt, status, epoch, date, new Json(), connection);
+        return new Reply(node, sentAt, status, epoch, times, new Json(), connection);
       }
       Json json = Json.parse(connection.bodyUpTo(Connection.END));
       node.giveBack(connection);
       boolean isTenons = json.is("ok") || json.has("outcome");
-      return new Reply(node, sentAt, status, epoch, date, isTenons ? json : new Json(), null);
+      return new Reply(node, sentAt, status, epoch, times, isTenons ? json : new Json(), null);
     } catch (IOException cause) {
       connection.close();
       node.closeIdle();

@@ -3,43 +3,49 @@ package tenon;
 import java.time.Instant;
 import java.time.format.DateTimeFormatter;
 import java.time.format.DateTimeParseException;
-import java.util.OptionalLong;
 import java.util.UUID;
-import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
  * An estimate of the cluster's time, which each idempotency key contains (Rule S3). Times are milliseconds.
  *
- * <p>A node refuses a key that is ahead before the write runs, and names the cluster's time. A key that is behind gets
- * SESSION_EXPIRED, which leaves the outcome unknown. So the estimate follows the latest of all clocks, and only a
- * node's refusal sets it back. A race between threads costs at most a refused attempt.
+ * <p>A node refuses a key that is ahead before the write runs. A key that is behind gets SESSION_EXPIRED, which leaves
+ * the outcome unknown. So the estimate goes back only if it is ahead for certain. A race between threads costs at most
+ * a refused attempt.
  */
 final class ClusterClock {
+  /** The headers Tenon-Time and Date of an answer. A missing header is empty. */
+  record Times(String agreed, String date) {}
+
   private record Offsets(long wall, long monotonic) {}
 
-  private static final Pattern REFUSAL =
-      Pattern.compile("Idempotency-Key is ahead of the cluster's time, (\\d{4}-\\d\\d-\\d\\dT[\\d:.]+Z)");
+  /** The header Tenon-Time omits the fraction of its second, and can be 0.2 s old. */
+  private static final long HEADER_LAG_MAX = 1_200;
+  private static final Pattern SECONDS = Pattern.compile("\\d{1,11}");
 
   private volatile Offsets offsets;
-  private volatile String lastDate = "";
-  /** The header Date can come from a proxy, whose clock is ahead by at most this time. */
-  private volatile long dateLead;
+  /** Older nodes send only Date, which a proxy can replace. */
+  private volatile boolean needsDate = true;
   private volatile boolean isSet;
 
   ClusterClock() { set(System.currentTimeMillis()); }
 
-  /** Returns the cluster's time if a node has refused a key as ahead. Unlike Date, no proxy replaces it. */
-  static OptionalLong timeInRefusal(Json answer) {
-    Matcher found = REFUSAL.matcher(String.valueOf(answer.text("message")));
-    if (!"notApplied".equals(answer.text("outcome")) || !found.find()) return OptionalLong.empty();
-    return OptionalLong.of(Instant.parse(found.group(1)).toEpochMilli());
+  /** Whether a node has refused a write because of the time in its key. Other refusals have the same status. */
+  static boolean refusesKeyAsAhead(Json answer) {
+    return "notApplied".equals(answer.text("outcome"))
+        && String.valueOf(answer.text("message")).contains("Idempotency-Key is ahead");
   }
 
   static long timeOf(UUID key) { return key.getMostSignificantBits() >>> 16; }
 
-  /** Whether an answer has had the chance to correct a slow clock of this machine. */
+  /** Whether an answer has had the chance to correct the clock of this machine. */
   boolean isSet() { return isSet; }
+
+  /** Returns the estimate. The wall clock can jump back, and the monotonic clock stops while the machine sleeps. */
+  long now() {
+    Offsets known = offsets;
+    return Math.max(System.currentTimeMillis() + known.wall, Transport.now() + known.monotonic);
+  }
 
   /** Returns a UUID of version 7. Source: RFC 9562, section 5.7. */
   UUID newKey() {
@@ -47,33 +53,25 @@ final class ClusterClock {
     return new UUID(now() << 16 | 0x7000 | random.getMostSignificantBits() & 0xFFF, random.getLeastSignificantBits());
   }
 
-  /** Takes the header Date of an answer. */
-  void note(String date) {
-    if (!date.equals(lastDate)) {
-      long least = millis(date) - dateLead;
-      if (least > now()) set(least);
-      lastDate = date;
-    }
-    isSet = true;
+  /** Takes the times of an answer. {@code askedAt} is the estimate before its request, because answers can be late. */
+  void note(int status, Times times, long askedAt) {
+    long shown = status == 503 ? 0 : read(times); // A starting node does not know the cluster's time.
+    boolean wasAhead = shown != 0 && !needsDate && askedAt > shown + HEADER_LAG_MAX;
+    if (wasAhead || shown > now()) set(shown);
+    if (status < 500) isSet = true; // A higher status can come from a proxy that reaches no node.
   }
 
-  /** Takes the time and the header Date of a node's refusal. */
-  void correct(long clusterTime, String date) {
-    long lead = millis(date) - clusterTime;
-    if (lead > 0) dateLead = Math.max(dateLead, lead + 1_000); // The header omits the fraction of its second.
-    set(clusterTime);
+  /** Takes the times of an answer that refuses a key as ahead. Without a time, it undoes a wall clock's jump. */
+  void setBack(Times times) {
+    long shown = read(times);
+    set(shown != 0 ? shown : Transport.now() + offsets.monotonic);
   }
 
-  /** Forgets the lead of a proxy after a key was too old, because the proxy may have been corrected. */
-  void trustDates() {
-    dateLead = 0;
-    lastDate = "";
-  }
-
-  /** The wall clock can jump back, and the monotonic clock stops while the machine sleeps. */
-  private long now() {
-    Offsets known = offsets;
-    return Math.max(System.currentTimeMillis() + known.wall, Transport.now() + known.monotonic);
+  /** Returns the time that counts, or 0 for none. The first Tenon-Time ends the use of Date. */
+  private long read(Times times) {
+    if (!SECONDS.matcher(times.agreed).matches()) return needsDate ? millis(times.date) : 0;
+    needsDate = false;
+    return Long.parseLong(times.agreed) * 1_000;
   }
 
   private void set(long now) { offsets = new Offsets(now - System.currentTimeMillis(), now - Transport.now()); }
