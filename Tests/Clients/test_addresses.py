@@ -1,5 +1,6 @@
 """Endpoints whose hosts are names. The drivers look them up in a file."""
 
+import os
 import socket
 import ssl
 from collections.abc import Callable
@@ -14,14 +15,20 @@ Naming = Callable[..., None]
 
 class Addresses(OneNodeTest):
     def with_names(self, check: Callable[[Driver, int, Naming], None]) -> None:
-        """Gives `check` a driver, a free port, and a function that sets the addresses of all names."""
+        """Gives `check` a driver, a free port, and a function that sets the addresses of all names.
+
+        Without an address, each lookup hangs.
+        """
         files: dict[str, Path] = {name: self.folder() / "hosts" for name in SOURCES}
 
         def prepared(driver: Driver) -> None:
             def name(*addresses: str) -> None:
                 draft = files[driver.name].with_suffix(".new")
                 hosts = NAME, NAME_WITH_UNDERSCORE, "other_db.test"
-                draft.write_text("".join(f"{each} {host}\n" for each in addresses for host in hosts))
+                if addresses:
+                    draft.write_text("".join(f"{each} {host}\n" for each in addresses for host in hosts))
+                else:
+                    os.mkfifo(draft)
                 draft.replace(files[driver.name])
 
             check(driver, free_port(), name)
@@ -46,6 +53,20 @@ class Addresses(OneNodeTest):
             self.proxy(host="127.0.0.3", port=port)
             name("127.0.0.3")
             self.assertIsNone(driver.ask("get", key="absent"))
+
+        self.with_names(check)
+
+    def test_lookups_that_hang_hold_one_thread_and_stop_no_call(self) -> None:
+        def check(driver: Driver, port: int, name: Naming) -> None:
+            name("127.0.0.2")
+            driver.connect(self.cluster, endpoints=[f"http://{NAME}:{port}"])
+            name()
+            # While no node answers, the client asks for new addresses again and again.
+            for _ in range(3):
+                self.assert_fails(driver.ask("get", key="absent", timeoutMs=700), "unavailable")
+            self.proxy(host="127.0.0.2", port=port)
+            self.assertIsNone(driver.ask("get", key="absent"))
+            eventually(lambda: len(driver.ask("threads")) == 1, what="only one thread waits for the name")
 
         self.with_names(check)
 

@@ -76,6 +76,7 @@ class Nodes:
         self.all = [Node(endpoint, address) for endpoint in endpoints for address in endpoint.first_addresses or [None]]
         self.current = self.all[0]
         self._endpoints = endpoints
+        self._lookups = {id(name): threading.Lock() for name in self.names}
         self._mutex = threading.RLock()
         self._is_retired = False
 
@@ -86,11 +87,28 @@ class Nodes:
                 self.current = self.all[(self.all.index(node) + 1) % len(self.all)]
 
     def look_up(self, name: Endpoint) -> list[Node]:
-        """Returns the nodes of a name if they have changed. After a failed lookup, the known nodes stay."""
+        """Returns the nodes of a name if they have changed. After a failed lookup, the known nodes stay.
+
+        A name has one lookup at a time. Otherwise a stalled name server would hold ever more threads,
+        and a late answer could replace a newer answer.
+        """
+        if not (lookup := self._lookups[id(name)]).acquire(blocking=False):
+            return []
         try:
-            addresses = name.look_up()
+            return self._replace(name, name.look_up())
         except OSError:
             return []
+        finally:
+            lookup.release()
+
+    def retire(self) -> None:
+        """Closes the idle connections of all nodes, and keeps no further ones."""
+        with self._mutex:
+            self._is_retired = True
+        for node in self.all:
+            node.retire()
+
+    def _replace(self, name: Endpoint, addresses: tuple[Address, ...]) -> list[Node]:
         with self._mutex:
             known = {node.address: node for node in self._of(name)}
             if self._is_retired or known.keys() == set(addresses):
@@ -102,13 +120,6 @@ class Nodes:
         for node in known.values():
             node.retire()
         return found
-
-    def retire(self) -> None:
-        """Closes the idle connections of all nodes, and keeps no further ones."""
-        with self._mutex:
-            self._is_retired = True
-        for node in self.all:
-            node.retire()
 
     def _of(self, endpoint: Endpoint) -> list[Node]:
         return [node for node in self.all if node.endpoint is endpoint]

@@ -2,6 +2,7 @@ package tenon;
 
 import java.net.InetAddress;
 import java.util.*;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
 
 /**
@@ -11,6 +12,7 @@ import java.util.stream.Stream;
 final class Nodes {
   final List<Endpoint> names;
   private final List<Endpoint> endpoints;
+  private final Set<Endpoint> lookups = ConcurrentHashMap.newKeySet();
   private final Mutex mutex = new Mutex();
   private volatile List<Node> all;
   private volatile Node current;
@@ -33,10 +35,20 @@ final class Nodes {
     });
   }
 
-  /** Returns the nodes of a name if they have changed. After a failed lookup, the known nodes stay. */
+  /**
+   * Returns the nodes of a name if they have changed. After a failed lookup, the known nodes stay.
+   *
+   * <p>A name has one lookup at a time. Otherwise a stalled name server would hold ever more threads, and a late answer
+   * could replace a newer answer.
+   */
   List<Node> lookUp(Endpoint name) {
-    List<InetAddress> addresses = name.addressesIfAny();
-    return addresses.isEmpty() ? List.of() : mutex.get(() -> replace(name, addresses));
+    if (!lookups.add(name)) return List.of();
+    try {
+      List<InetAddress> addresses = name.addressesIfAny();
+      return addresses.isEmpty() ? List.of() : mutex.get(() -> replace(name, addresses));
+    } finally {
+      lookups.remove(name);
+    }
   }
 
   private List<Node> replace(Endpoint name, List<InetAddress> addresses) {
