@@ -1,6 +1,7 @@
 """The threads and processes around a client: its end, forks, and virtual threads."""
 
 import re
+import socket
 import sys
 from pathlib import Path
 
@@ -74,6 +75,17 @@ class Threads(OneNodeTest):
             eventually(is_in_doubt, what="the write has an unknown outcome")
 
         self.at_once(check)
+
+    def test_close_leaves_no_doubt_about_a_write_that_waits_for_the_epoch(self) -> None:
+        silent = f"http://127.0.0.1:{self.enterContext(socket.create_server(('127.0.0.1', 0))).getsockname()[1]}"
+
+        def is_definite(driver: Driver) -> bool:
+            driver.connect(self.cluster, endpoints=[self.cluster.origins["n1"], silent])
+            answer = driver.ask("put", key="a", value="1", closeClientAfterMs=400)
+            return isinstance(answer, dict) and (answer["error"], answer["outcome"]) == ("invalid", "notApplied")
+
+        # On a busy machine, the end can come after the request.
+        self.at_once(lambda driver: eventually(lambda: is_definite(driver), what="the write is not applied"))
 
     def test_a_forked_python_process_needs_no_mutex_of_its_parent(self) -> None:
         words = self.cluster.origins["n1"], self.cluster.admin, PATIENCE

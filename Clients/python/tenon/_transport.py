@@ -91,7 +91,7 @@ class Transport:
                 break
             self._epochs.refresh(self._ask_epoch, deadline)
             node, start = self._nodes.current, time.monotonic()
-            if start >= deadline:
+            if self.lifetime.is_over or start >= deadline:
                 break
             try:
                 limit = min(patience, request.patience_max, deadline - start)

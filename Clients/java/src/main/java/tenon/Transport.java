@@ -71,7 +71,7 @@ final class Transport {
       Node node = nodes.current();
       long start = now();
       if (Thread.currentThread().isInterrupted()) error = Kind.CANCELLED.error("the thread was interrupted");
-      if (Thread.currentThread().isInterrupted() || start >= deadline) break;
+      if (Thread.currentThread().isInterrupted() || lifetime.isOver() || start >= deadline) break;
       Failure failure;
       try {
         long limit = Math.min(patience, deadline - start);
