@@ -61,9 +61,11 @@ class Certificates(OneNodeTest):
             eventually(lambda: not is_denied(), what="the client has the new authority and certificate")
             # Half a renewal changes nothing. The client looks at its files once in a second.
             install(self.foreign, "client.key")
-            time.sleep(1.1)
-            proxy.hang_up()
-            self.assertIsNone(driver.ask("get", key="absent"))
+            for text in (folder / "client.pem").read_text(), "-----BEGIN CERTIFICATE-----\n":
+                (folder / "client.pem").write_text(text)
+                time.sleep(1.1)
+                proxy.hang_up()
+                self.assertIsNone(driver.ask("get", key="absent"))
             install(self.foreign, "client.pem")
             eventually(is_denied, what="the client has left the connections of its old certificate")
 

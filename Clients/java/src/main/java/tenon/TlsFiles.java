@@ -128,9 +128,10 @@ final class TlsFiles extends SSLContextSpi {
 
   /** Returns the blocks of a PEM file with this label. The file can also have comments and revocation lists. */
   private static List<byte[]> blocks(Path file, String label) throws IOException {
-    var found = Pattern.compile("(?m)^-----BEGIN " + label + "-----([^-]+)").matcher(Files.readString(file)).results();
+    var whole = Pattern.compile("(?m)^-----BEGIN " + label + "-----([^-]+)-----END");
+    var found = whole.matcher(Files.readString(file)).results();
     List<byte[]> blocks = found.map(block -> Base64.getMimeDecoder().decode(block.group(1))).toList();
-    if (blocks.isEmpty()) throw new IOException(file + " has no block BEGIN " + label);
+    if (blocks.isEmpty()) throw new IOException(file + " has no complete block BEGIN " + label);
     return blocks;
   }
 }
