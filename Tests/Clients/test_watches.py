@@ -22,13 +22,15 @@ class Watches(OneNodeTest):
             self.assertEqual(driver.ask("watch", prefix=key, withProgress=driver in asking), "open")
             driver.send("next")
             eventually(lambda: b"event: progress" in received, what="the node reports its progress")
+            # On a busy machine, a watch can connect again and miss a report. So the change must follow the event.
+            progress = driver.receive() if driver in asking else None
             self.assertEqual(self.ask("PUT", f"/v1/kv/default/{key}", "1").status, 200)
-            event = driver.receive()
-            if driver in asking:
-                self.assertEqual(event["changes"], [])
+            if progress:
+                self.assertEqual(progress["changes"], [])
                 self.assertEqual(driver.ask("end"), "closed")
-                self.assertEqual(driver.ask("watch", prefix=key, after=event["position"]), "open")
-                event = driver.ask("next")
+                self.assertEqual(driver.ask("watch", prefix=key, after=progress["position"]), "open")
+                driver.send("next")
+            event = driver.receive()
             self.assertEqual(event["changes"], [["put", key, "1"]])
 
         self.at_once(check, asking + plain)
