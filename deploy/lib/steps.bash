@@ -24,9 +24,17 @@ step() {
         # Thousands of passed tests would hide the failure.
         sed -E '/^[^ ]+ (Test|Suite) .* (started|passed after .* seconds)\.$/d' "$log" | tail -n 200
         echo "The whole output is in $log"
+        first_failures "$log" "$name has exited with $status" >> "$logs/failures"
     fi
     printf '%-6s %5d s  %s\n' "$verdict" $((SECONDS - begin)) "$name" | tee -a "$logs/times"
     [ $status -eq 0 ] || exit 1
+}
+
+# Prints the title $2, the first failed tests in the log $1, and the place of a crash.
+first_failures() {
+    echo "$2"
+    grep --text --max-count 5 -E '^✘|Fatal error|Precondition failed' "$1" | cut -c 1-300 || true
+    grep --text --max-count 1 --after-context 12 -E '^Thread .* crashed' "$1" | cut -c 1-300 || true
 }
 
 # Runs functions at the same time, waits for all of them, and fails if one of them has failed.
