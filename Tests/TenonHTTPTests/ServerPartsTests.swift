@@ -2,6 +2,7 @@ import NIOCore
 import NIOHTTP1
 import TenonClient
 import TenonCore
+import TenonOperations
 import Testing
 
 @testable import TenonHTTP
@@ -40,13 +41,24 @@ import Testing
     @Test func `a head has the present date and epoch, and no header of an earlier answer`() {
         var heads = ResponseHeads()
         let value = Response(.ok, type: "a/b", body: "abc", version: Version(7))
-        let first = heads.head(of: value, keepsAlive: true, at: WallTime(milliseconds: 0), in: nil)
+        var moment = ClusterMoment(time: WallTime(milliseconds: 0))
+        let first = heads.head(of: value, keepsAlive: true, at: moment)
         #expect(first.headers["ETag"] == ["\"7\""] && first.headers["Content-Length"] == ["3"])
-        let later = WallTime(milliseconds: 1_000)
-        let second = heads.head(of: .starting, keepsAlive: false, at: later, in: nil)
+        moment.time = WallTime(milliseconds: 1_000)
+        let second = heads.head(of: .starting, keepsAlive: false, at: moment)
         #expect(second.headers["ETag"] == [] && second.headers["Connection"] == ["close"])
         #expect(second.headers["Date"] == ["Thu, 01 Jan 1970 00:00:01 GMT"])
-        let third = heads.head(of: value, keepsAlive: true, at: later, in: Epoch(2))
+        moment.epoch = Epoch(2)
+        let third = heads.head(of: value, keepsAlive: true, at: moment)
         #expect(third.headers[EpochHeader.name] == ["2"])
+    }
+
+    @Test func `a head names the time only while the cluster agrees on it, rounded down`() {
+        var heads = ResponseHeads()
+        let times = [false, true, false].map { isAgreed in
+            let moment = ClusterMoment(time: WallTime(milliseconds: 7_999), isAgreed: isAgreed)
+            return heads.head(of: .starting, keepsAlive: true, at: moment).headers["Tenon-Time"]
+        }
+        #expect(times == [[], ["7"], []])
     }
 }

@@ -147,8 +147,7 @@ package final class HTTPServer: @unchecked Sendable {
     /// Counts an answer, and returns its head.
     func issue(_ response: Response, keepsAlive: Bool) -> HTTPResponseHead {
         count { $0.answers[response.status.code, default: 0] += 1 }
-        let moment = site.observer.moment
-        return heads.head(of: response, keepsAlive: keepsAlive, at: moment.time, in: moment.epoch)
+        return heads.head(of: response, keepsAlive: keepsAlive, at: site.observer.moment)
     }
 
     /// Lets `change` update the figures.

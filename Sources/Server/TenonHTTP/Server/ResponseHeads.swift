@@ -1,5 +1,6 @@
 import NIOHTTP1
 import TenonCore
+import TenonOperations
 import TenonText
 
 /// Makes the heads of answers. It formats the common headers once in a second.
@@ -14,20 +15,22 @@ struct ResponseHeads {
             "default-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'",
     ]
 
-    private var second = UInt64.max
-    private var epoch: Epoch?
+    /// The header with the cluster's time. Unlike `Date`, it passes proxies unchanged.
+    private static let timeName = "Tenon-Time"
+
+    /// The moment of ``common``, at the start of its second.
+    private var second: ClusterMoment?
     private var common = HTTPHeaders()
 
-    /// Returns the head of an answer. `time` and `epoch` are those of the cluster.
-    mutating func head(of response: Response, keepsAlive: Bool, at time: WallTime, in epoch: Epoch?)
+    /// Returns the head of an answer.
+    mutating func head(of response: Response, keepsAlive: Bool, at moment: ClusterMoment)
         -> HTTPResponseHead
     {
-        if second != time.milliseconds / 1_000 || self.epoch != epoch {
-            second = time.milliseconds / 1_000
-            self.epoch = epoch
-            common = Self.fixed
-            if let epoch { common.add(name: EpochHeader.name, value: String(epoch.rawValue)) }
-            common.add(name: "Date", value: time.httpText)
+        var start = moment
+        start.time = WallTime(milliseconds: moment.time.milliseconds / 1_000 * 1_000)
+        if second != start {
+            second = start
+            common = Self.commonHeaders(at: start)
         }
         var headers = common
         headers.add(name: "Content-Type", value: response.type)
@@ -38,5 +41,17 @@ struct ResponseHeads {
         headers.add(name: "Content-Length", value: String(response.body.count))
         headers.add(name: "Connection", value: keepsAlive ? "keep-alive" : "close")
         return HTTPResponseHead(version: .http1_1, status: response.status, headers: headers)
+    }
+
+    private static func commonHeaders(at moment: ClusterMoment) -> HTTPHeaders {
+        var headers = fixed
+        if let epoch = moment.epoch {
+            headers.add(name: EpochHeader.name, value: String(epoch.rawValue))
+        }
+        if moment.isAgreed {
+            headers.add(name: timeName, value: String(moment.time.milliseconds / 1_000))
+        }
+        headers.add(name: "Date", value: moment.time.httpText)
+        return headers
     }
 }
