@@ -18,6 +18,21 @@ import Testing
 
     @Test(arguments: UInt64(1)...6)
     func `the shortcuts change no answer and no stored byte`(seed: UInt64) throws {
+        #expect(try firstDifference(seed: seed) == nil)
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `a shortcut that ignores locks is found`() async {
+            await #expect(processExitsWith: .success) {
+                unsafe plantedFault = .plainPutIgnoresLocks
+                let entry = try ShortcutTests().firstDifference(seed: 1)
+                precondition(entry != nil, "both replicas agree")
+            }
+        }
+    #endif
+
+    /// Returns the number of the first entry after which the replicas differ; nil if they agree.
+    private func firstDifference(seed: UInt64) throws -> Int? {
         var configuration = StateMachine.Configuration()
         if seed % 3 == 0 { configuration.answerBytesMax = 64 }
         let bounds = KeyInterval(lower: "a", upper: "y")
@@ -32,15 +47,15 @@ import Testing
                 index: LogIndex(UInt64(round)), term: Term(1), kind: .commands,
                 payload: builder.finish(base: short.nextVersion))
             let effects = try apply(entry, to: short.state)
-            try #require(try effects == apply(entry, to: long.state), "entry \(round)")
+            guard try effects == apply(entry, to: long.state) else { return round }
             commands.note(effects.events)
             short.wallMilliseconds += 100
             guard round % 15 == 0 else { continue }
             for tablet in [short, long] { try tablet.flush() }
-            let areFilesEqual = try files(of: short) == files(of: long)
-            try #require(areFilesEqual, "entry \(round)")
+            guard try files(of: short) == files(of: long) else { return round }
         }
         #expect(commands.votes.count == 2, "prepares succeed and fail")
+        return nil
     }
 
     private func apply(_ entry: Entry, to state: StateMachine) throws -> Effects {

@@ -600,6 +600,8 @@ package enum PlantedFault: Sendable {
     case batchSkipsGate
     /// Only the first put of a batch is checked for its form and its key (Rule Q8).
     case batchChecksFirstPut
+    /// The shortcut for plain puts runs beside open transactions (Rule S10).
+    case plainPutIgnoresLocks
     /// Only the first get of a batch waits for a lock (Rule Q8).
     case batchChecksFirstLock
     /// A client counts a write on a silent connection as not sent (Rule S3).

@@ -6,7 +6,8 @@ extension StateMachine {
     /// Applies the next commands while they are new, plain, and succeed. The first other command
     /// stays in `place`, with the session table's verdict if it has got one.
     func applyPlainWrites(in payload: [UInt8], from place: inout PausedEntry) {
-        guard takesShortcuts, !hasOpenTransactions, !refusesClients else { return }
+        let meetsLocks = hasOpenTransactions && !isPlanted(.plainPutIgnoresLocks)
+        guard takesShortcuts, !meetsLocks, !refusesClients else { return }
         place.run.terms = LifeCycleTerms()
         applyRun(in: payload, from: &place, sessions: &sessions)
     }
