@@ -20,25 +20,26 @@ enum AppendedKeys {
         let border = levels.tables.joined().reduce([KeySpaceTag.user.rawValue]) { border, table in
             compareKeys(table.upper, border) > 0 ? table.upper : border
         }
-        guard let bytes = newestBytes(of: memtable, from: border) else { return nil }
-        return bytes >= max(memtable.bytes, configuration.memtableBytesMax) / 4 ? border : nil
+        let bytesMin = max(memtable.bytes, configuration.memtableBytesMax) / 4
+        return hasValues(of: bytesMin, in: memtable, from: border) ? border : nil
     }
 
-    /// Returns the size of the keys from `border` on, with their newest values. Returns nil if one
-    /// of these keys has a tombstone.
-    private static func newestBytes(of memtable: Memtable, from border: [UInt8]) -> Int? {
+    /// Whether the keys from `border` on have no tombstone, and `bytesMin` with their newest values.
+    private static func hasValues(of bytesMin: Int, in memtable: Memtable, from border: [UInt8])
+        -> Bool
+    {
         let hasTombstones = memtable.tombstoneCount > 0
         var bytes = 0
         var key: [UInt8] = []
         var next = memtable.firstNode(atOrAfter: border, .newest)
-        while let node = next {
-            guard !memtable.isTombstone(node) else { return nil }
+        while let node = next, hasTombstones || bytes < bytesMin {
+            guard !memtable.isTombstone(node) else { return false }
             if !memtable.hasKey(node, key) {
                 memtable.copyKey(of: node, to: &key)
                 bytes += key.count + memtable.valueCount(of: node)
             }
             next = hasTombstones ? memtable.node(after: node) : memtable.node(afterChainOf: node)
         }
-        return bytes
+        return bytes >= bytesMin
     }
 }
