@@ -8,7 +8,7 @@ import Testing
 struct FolderTargetTests {
     private let path = NSTemporaryDirectory() + "tenon-target-\(UUID())"
 
-    @Test(arguments: [CheckState.name, "index", "newest", AuditArchive.name + "/1"])
+    @Test(arguments: [CheckState.name, "index", "newest", AuditFile.name + "/1"])
     func `only the label creates a folder that is away`(name: String) throws {
         defer { try? FileManager.default.removeItem(atPath: path) }
         let target = FolderTarget(path)

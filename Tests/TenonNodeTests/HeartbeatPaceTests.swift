@@ -10,8 +10,10 @@ import Testing
 
 /// The heartbeats of idle and of busy nodes (Rule C9).
 @Suite struct HeartbeatPaceTests {
-    private func idleCluster() -> SimulatedCluster {
-        let cluster = SimulatedCluster(ClusterOptions(seed: 1))
+    private func idleCluster(nodes: Int = 3) -> SimulatedCluster {
+        var options = ClusterOptions(seed: 1)
+        options.nodeCount = nodes
+        let cluster = SimulatedCluster(options)
         let isFormed = cluster.form()
         #expect(isFormed)
         cluster.run(for: .seconds(10))
@@ -42,6 +44,18 @@ import Testing
         let doubting = heartbeats(of: leader, cluster)
         #expect((9...11).contains(idle))
         #expect(reading >= 35 && writing >= 35 && doubting >= 35)
+    }
+
+    @Test(arguments: [(3, 35...41), (5, 19...21)])
+    func `a full node sends half of the heartbeats only if it has many peers`(
+        nodes: Int, expected: ClosedRange<Int>
+    ) throws {
+        let cluster = idleCluster(nodes: nodes)
+        let leader = try #require(cluster.leader())
+        cluster.host(leader).node?.observe(busyPercent: 100)
+        _ = heartbeats(of: leader, cluster) { _ = cluster.put("k", "v") }
+        let writing = heartbeats(of: leader, cluster) { _ = cluster.put("k", "v") }
+        #expect(expected.contains(writing))
     }
 
     @Test(arguments: [0, 50, 100, 150])

@@ -17,13 +17,13 @@ struct NodeHeartbeatsTests {
 
     /// Sends a heartbeat. Returns whether its answer counts.
     @discardableResult
-    private mutating func beat(taking milliseconds: Int) -> Bool {
+    private mutating func beat(taking milliseconds: Int, isFull: Bool = false) -> Bool {
         let heartbeat = own.round(now: now)[0].heartbeat
         let answer = other.answer(heartbeat, from: NodeID(1), now: now, waking: &waking)
         now = now + .milliseconds(milliseconds)
         let news = answer.flatMap { own.heard($0, from: peer, now: now, waking: &waking) }
         own.sendSoon()
-        _ = own.beginRoundIfDue(now: now, wallTime: WallTime(milliseconds: 0))
+        _ = own.beginRoundIfDue(isFull: isFull, now: now, wallTime: WallTime(milliseconds: 0))
         return news != nil
     }
 
@@ -34,6 +34,25 @@ struct NodeHeartbeatsTests {
             lags.append(own.roundTrips.longestLag.wholeMilliseconds)
         }
         #expect(lags == [0, 0, 0, 0, 250, 0, 0, 0])
+    }
+
+    /// Whether the peer counts as near after heartbeats of this duration for `seconds`.
+    private mutating func isNear(after milliseconds: Int, seconds: Int, isFull: Bool) -> Bool {
+        let end = now + .seconds(seconds)
+        while now < end { beat(taking: milliseconds, isFull: isFull) }
+        return own.roundTrips.isEmpty
+    }
+
+    @Test mutating func `a full node keeps a slow peer near, for a while and within the timers`() {
+        beat(taking: 1)
+        let verdicts = [
+            isNear(after: 20, seconds: 1, isFull: false),
+            isNear(after: 20, seconds: 1, isFull: true),
+            isNear(after: 60, seconds: 1, isFull: true),
+            isNear(after: 20, seconds: 6, isFull: true),
+            isNear(after: 20, seconds: 1, isFull: true),
+        ]
+        #expect(verdicts == [false, true, false, true, false])
     }
 
     @Test(arguments: [50, 300])

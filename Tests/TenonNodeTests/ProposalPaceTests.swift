@@ -135,6 +135,21 @@ import Testing
     {
         #expect(entriesOfPuts(busyPercent: 79) >= 20)
         #expect(entriesOfPuts(busyPercent: 80) <= 8)
+        #expect(entriesOfPuts(busyPercent: 65) <= 8)
+        #expect(entriesOfPuts(busyPercent: 64) >= 20)
+    }
+
+    @Test func `the puts of a full node wait up to 50 ms for a slow round`() {
+        cluster.host(payerNode).node?.observe(busyPercent: 100)
+        cluster.isolate(payerNode, fromClients: false)
+        for key: Bytes in ["!1", "!2"] {
+            start(cluster.makeClient().write(.put(key: key, value: "v", condition: .none)), at: key)
+            cluster.run(for: .milliseconds(2))
+        }
+        cluster.run(for: .milliseconds(45))
+        #expect(payer.raft.commit.distance(to: payer.raft.lastPosition.index) == 1)
+        cluster.run(for: .milliseconds(7))
+        #expect(payer.raft.commit.distance(to: payer.raft.lastPosition.index) == 2)
     }
 
     @Test func `a round without an end delays later writes only once`() throws {

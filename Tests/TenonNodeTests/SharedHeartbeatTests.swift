@@ -63,6 +63,21 @@ import Testing
         #expect(staysIdle && applied.count == 1 && resting == [true, true, true])
     }
 
+    @Test func `a node with few tablets shares its heartbeats only while it is full`() throws {
+        let cluster = calm(tablets: 1)
+        let leader = try #require(cluster.host(try roles(cluster).0).node)
+        let verdicts = try [0, 100, 0].map { percent in
+            leader.observe(busyPercent: percent)
+            // The leader changes its way at its next tick.
+            for _ in 0..<30 {
+                _ = cluster.put(key, "1")
+                cluster.run(for: .milliseconds(20))
+            }
+            return try followerStaysIdle(in: cluster)
+        }
+        #expect(verdicts == [false, true, false])
+    }
+
     @Test func `an idle follower applies small entries together, and a large entry at once`() throws
     {
         let cluster = calm(seed: 3)

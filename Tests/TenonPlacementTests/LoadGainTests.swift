@@ -31,6 +31,20 @@ struct LoadGainTests {
         #expect(model.steps == steps)
     }
 
+    /// Whether three nodes split one of their tablets, of which the first has 44 % of the load.
+    private func correctsUnevenTablets(followerPercent: Int) -> Bool {
+        var model = flooded(nodes: 3, followerPercent: followerPercent)
+        model.addTablets(at: [28_836, 47_186])
+        for place in 1...2 { model.placement.tablets[place].leader = NodeID(UInt32(place) + 1) }
+        model.run(seconds: 15)
+        return model.placement.tablets.count > 3
+    }
+
+    @Test func `a small correction needs a receiver with time to spare`() {
+        #expect(correctsUnevenTablets(followerPercent: 0))
+        #expect(!correctsUnevenTablets(followerPercent: 70))
+    }
+
     @Test func `three nodes split for gets, but not for puts`() {
         #expect(splits(flooded(nodes: 3, followerPercent: 0)))
         #expect(!splits(flooded(nodes: 3, followerPercent: 70)))

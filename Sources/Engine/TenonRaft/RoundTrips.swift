@@ -24,6 +24,9 @@ package struct RoundTrips: Sendable {
         return TimeSpan(nanoseconds: min(span, spanMax).nanoseconds - allowance.nanoseconds)
     }
 
+    /// Whether a round trip is as short as those within a city.
+    package static func isNear(_ span: TimeSpan) -> Bool { span < spanMin }
+
     /// Whether all nodes are near.
     package var isEmpty: Bool { entries.isEmpty }
 
@@ -41,7 +44,7 @@ package struct RoundTrips: Sendable {
 
     /// Adds a node that the table lacks.
     package mutating func add(_ span: TimeSpan, to node: NodeID) {
-        guard span >= Self.spanMin else { return }
+        guard !Self.isNear(span) else { return }
         entries.append((node, min(span, Self.spanMax)))
         longestLag = max(longestLag, Self.lag(of: span))
     }

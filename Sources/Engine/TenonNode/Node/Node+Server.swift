@@ -41,7 +41,7 @@ extension Node {
 
     /// Notes the share of its processor time that the node has used in about the last second.
     package func observe(busyPercent: Int) {
-        requests.loads.busyPercent = busyPercent
+        requests.loads.observe(busyPercent: busyPercent)
         loop.isFull = requests.loads.isFull
     }
 

@@ -3,9 +3,10 @@ import TenonNodeSettings
 
 /// The times of a node's heartbeats to its peers (Rule C9).
 ///
-/// An idle node sends every fourth heartbeat. Timeouts count from the last heartbeat, so the longer
-/// pause delays no failover. The pauses end at round times of the wall clock, so idle nodes send
-/// together, and one turn handles several peers. A wrong clock costs only this saving.
+/// An idle node sends every fourth heartbeat, and a *thrifty* node every second. Timeouts count from
+/// the last heartbeat, so the longer pauses delay no failover. They end at round times of the wall
+/// clock, so such nodes send together, and one turn handles several peers. A wrong clock costs only
+/// this saving.
 package struct HeartbeatPace {
     private let interval: TimeSpan
     private let idleInterval: TimeSpan
@@ -13,6 +14,8 @@ package struct HeartbeatPace {
     private(set) var last = Instant.zero
     /// The time of the next heartbeat.
     package private(set) var next = Instant.zero
+    /// The time of the next heartbeat, if the node has work until then.
+    private var nextIfBusy: Instant
     /// The time until which a long pause explains an old round trip.
     private var graceEnd = Instant.zero
     private let silenceMax: TimeSpan
@@ -22,31 +25,38 @@ package struct HeartbeatPace {
         let tenth = TimeSpan(nanoseconds: timers.electionMin.nanoseconds / 10)
         interval = timers.heartbeat
         idleInterval = min(timers.heartbeat, tenth) * 4
+        nextIfBusy = .zero + interval
         silenceMax = tenth * 5
         idleSilenceMax = tenth * 7
     }
 
     /// Whether the current pause is longer than that of a busy node.
-    var isSlow: Bool { next > last + interval }
+    var isSlow: Bool { next > nextIfBusy }
 
     /// Whether the answers to the last heartbeat should have arrived (Rule C1).
-    func areAnswersDue(now: Instant) -> Bool { now >= last + interval }
+    func areAnswersDue(now: Instant) -> Bool { now >= nextIfBusy }
 
     /// Returns the age of a round trip at which the node looks for a relay (Rule C8). Leaders and
     /// followers act on silence only after an election timeout, so the relay is found before that.
     func relayAfter(now: Instant) -> TimeSpan { now < graceEnd ? idleSilenceMax : silenceMax }
 
     /// Shortens the current pause to the normal interval, because the node is not idle.
-    mutating func hurry() { next = min(next, last + interval) }
+    mutating func hurry() { next = min(next, nextIfBusy) }
 
     /// Makes a heartbeat due at once.
     mutating func sendSoon() { next = .zero }
 
     /// Notes a heartbeat, and begins a long pause.
-    mutating func sent(now: Instant, wallTime: WallTime) {
+    mutating func sent(now: Instant, wallTime: WallTime, isThrifty: Bool = false) {
         if now > last + interval * 2 { graceEnd = last + idleSilenceMax }
-        let period = max(1, idleInterval.nanoseconds / 1_000_000)
         last = now
-        next = now + max(interval, .milliseconds(Int(period - wallTime.milliseconds % period)))
+        nextIfBusy = now + (isThrifty ? pause(toMultipleOf: idleInterval / 2, wallTime) : interval)
+        next = max(nextIfBusy, now + pause(toMultipleOf: idleInterval, wallTime))
+    }
+
+    /// Returns the time until the wall clock shows a multiple of `span`, but at least the interval.
+    private func pause(toMultipleOf span: TimeSpan, _ wallTime: WallTime) -> TimeSpan {
+        let period = max(1, span.nanoseconds / 1_000_000)
+        return max(interval, .milliseconds(Int(period - wallTime.milliseconds % period)))
     }
 }

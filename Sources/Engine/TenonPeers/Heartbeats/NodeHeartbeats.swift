@@ -33,6 +33,8 @@ package struct NodeHeartbeats {
 
     /// The silence after which a peer's distance lengthens no timer.
     private static let distanceLife = TimeSpan.seconds(5)
+    /// The number of peers from which heartbeats take a notable part of a full node's time.
+    private static let thriftyPeersMin = 4
 
     init(boot: BootNumber, others: [NodeID], timers: NodeConfiguration.Timers) {
         self.boot = boot
@@ -104,17 +106,21 @@ package struct NodeHeartbeats {
     package mutating func sendSoon() { pace.sendSoon() }
 
     /// Whether the node must send ``round(now:)``. A result of true begins the next pause.
-    package mutating func beginRoundIfDue(now: Instant, wallTime: WallTime) -> Bool {
+    ///
+    /// - Parameter isFull: whether the node lacks processor time.
+    package mutating func beginRoundIfDue(isFull: Bool, now: Instant, wallTime: WallTime) -> Bool {
         defer { plannedBeat = pace.next }
         let isMissingAnswer = pace.areAnswersDue(now: now) && !isAnswered
         guard isMissingAnswer || now >= pace.next else { return false }
-        pace.sent(now: now, wallTime: wallTime)
+        measureRoutes(isFull: isFull, now: now)
+        // The answers of distant peers are old when they arrive, so they leave no time to spare.
+        let isThrifty = isFull && peers.count >= Self.thriftyPeersMin && roundTrips.isEmpty
+        pace.sent(now: now, wallTime: wallTime, isThrifty: isThrifty)
         if isMissingAnswer { pace.hurry() }
-        measureRoutes(now: now)
         return true
     }
 
-    private mutating func measureRoutes(now: Instant) {
+    private mutating func measureRoutes(isFull: Bool, now: Instant) {
         roundTrips = RoundTrips()
         for index in peers.indices {
             var span = peers[index].pulse.distance.roundTrip
@@ -122,6 +128,8 @@ package struct NodeHeartbeats {
                 // The relay's own way to the peer is hardly longer than a way through this node.
                 span = span + relay.pulse.distance.roundTrip * 2
             } else if !peers[index].pulse.isFresh(now: now, bound: Self.distanceLife) {
+                continue
+            } else if isFull, peers[index].pulse.distance.mayBeNear(now: now) {
                 continue
             }
             roundTrips.add(span, to: peers[index].node)

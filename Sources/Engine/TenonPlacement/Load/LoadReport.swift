@@ -67,8 +67,14 @@ package struct LoadReport: Hashable, Sendable {
     /// The ``busyPercent`` from which a node needs the borders of its tablets. Two nodes below this
     /// share are not full together.
     package static let workingPercent = 35
-    /// The ``busyPercent`` from which a node is full.
-    package static let fullPercent = 80
+    /// The ``busyPercent`` from which a node is full, and below which it is no longer full.
+    private static let (fullPercent, relievedPercent) = (80, 65)
+
+    /// Whether a node with this ``busyPercent`` lacks processor time. A full node works more
+    /// thriftily, so a single bound would switch its state back and forth.
+    package static func isFull(at busyPercent: Int, wasFull: Bool) -> Bool {
+        busyPercent >= (wasFull ? relievedPercent : fullPercent)
+    }
 
     /// The busiest tablets.
     package var tablets: [Tablet]

@@ -170,6 +170,7 @@ struct LoadRound {
 
     /// Asks for a split, if the tablet has a cut that helps.
     private mutating func split(_ relief: Relief, from: Int) -> Bool {
+        let whole = planner.tablets[relief.place]
         let (rate, mean) = (relief.entry.rate, relief.peers.mean)
         // A tablet with the load of several nodes is divided between them. A smaller correction
         // waits for exact rates.
@@ -178,9 +179,14 @@ struct LoadRound {
         guard shares >= 2 || isAmongBusiest && history.loadSteps.isSettled(now: now) else {
             return false
         }
+        // A correction makes a small tablet. A full node would spend more on its rounds than the
+        // correction wins.
+        let isReceiverFull = history.load.processors.isFull(planner.nodes[relief.to].id, for: .zero)
+        guard shares >= 2 || !isReceiverFull || whole.loadSplits == .unconditional else {
+            return false
+        }
         let wanted = shares >= 2 ? rate * (shares / 2) / shares : relief.gap / 2
         func smallerPart(_ cut: LoadReport.Cut) -> Int { rate * cut.smallerPercent / 100 }
-        let whole = planner.tablets[relief.place]
         let peers = possibleLeaders(of: whole)
         let gain = LoadSplitGain(
             of: whole, leader: planner.nodes[from].id, peers: peers.map { planner.nodes[$0].id },

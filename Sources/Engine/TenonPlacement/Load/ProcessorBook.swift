@@ -2,9 +2,6 @@ import TenonCore
 
 /// The use of the nodes' processors, from their last reports. A node without a report is idle.
 struct ProcessorBook: Sendable {
-    /// The share below which a full node is no longer full.
-    private static let relievedPercent = 65
-
     private struct Use: Sendable {
         var percent: Int
         var reportedAt: Instant
@@ -15,10 +12,9 @@ struct ProcessorBook: Sendable {
 
     /// Takes the ``LoadReport/busyPercent`` of a node.
     mutating func take(_ percent: Int, from node: NodeID, now: Instant) {
-        var since = uses[node]?.fullSince
-        if percent >= LoadReport.fullPercent { since = since ?? now }
-        if percent < ProcessorBook.relievedPercent { since = nil }
-        uses[node] = Use(percent: percent, reportedAt: now, fullSince: since)
+        let since = uses[node]?.fullSince
+        let isFull = LoadReport.isFull(at: percent, wasFull: since != nil)
+        uses[node] = Use(percent: percent, reportedAt: now, fullSince: isFull ? since ?? now : nil)
     }
 
     /// Forgets the reports that have reached this age.

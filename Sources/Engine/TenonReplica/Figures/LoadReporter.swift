@@ -17,9 +17,9 @@ package struct LoadReporter {
 
     /// The share of its processor time that the node has used lately. Only the server can measure
     /// it.
-    package var busyPercent = 0
+    private var busyPercent = 0
     /// Whether the node lacks processor time.
-    package var isFull: Bool { busyPercent >= LoadReport.fullPercent }
+    package private(set) var isFull = false
     /// The tablets that have a meter.
     private var metered: Set<TabletID> = []
     private var nextReport = Instant.zero
@@ -28,6 +28,12 @@ package struct LoadReporter {
 
     /// Creates a reporter that has counted no request.
     package init() {}
+
+    /// Notes the share of its processor time that the node has used in about the last second.
+    package mutating func observe(busyPercent: Int) {
+        self.busyPercent = busyPercent
+        isFull = LoadReport.isFull(at: busyPercent, wasFull: isFull)
+    }
 
     /// Counts a request that only the tablet's leader can serve.
     package mutating func count(_ body: RequestBody, on tablet: Tablet, now: Instant) {

@@ -23,6 +23,8 @@ struct ProposalPace {
 
     /// The longest wait.
     static let waitMax = TimeSpan.milliseconds(10)
+    /// The longest wait of a full node's writes. Its rounds also wait for processors.
+    static let fullWaitMax = TimeSpan.milliseconds(50)
     /// The number of transactions from which further writes are likely to come soon.
     static let busyMin = 8
     /// The size of the writes from which they are worth a round of their own.
@@ -37,11 +39,12 @@ struct ProposalPace {
 
     /// Begins, continues or ends the wait.
     mutating func follow(_ facts: Facts, now: Instant) {
-        let isBusy = facts.transactionCount >= Self.busyMin || isNodeFull && facts.draftBytes > 0
+        let savesTime = isNodeFull && facts.draftBytes > 0
+        let isBusy = facts.transactionCount >= Self.busyMin || savesTime
         let mayWait =
             isBusy && facts.isNear && !facts.areLocksAwaited && facts.draftBytes < Self.bulkBytes
         let wantsWait = facts.draftBytes > 0 ? facts.isReplicating : facts.hasSteps
-        let end = until ?? now + Self.waitMax
+        let end = until ?? now + (savesTime ? Self.fullWaitMax : Self.waitMax)
         until = mayWait && wantsWait && now < end ? end : nil
     }
 }

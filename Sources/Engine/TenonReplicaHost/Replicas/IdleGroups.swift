@@ -10,7 +10,7 @@ package import TenonReplica
 import TenonRequestGate
 
 /// Heartbeats between nodes, which also speak for the nodes' idle groups (Rule C9). On a node with
-/// many replicas, they speak for groups with work, too (Rule C15).
+/// many replicas or too little processor time, they speak for groups with work, too (Rule C15).
 package final class IdleGroups {
     private let loop: NodeLoop
     private let timers: NodeConfiguration.Timers
@@ -86,9 +86,10 @@ package final class IdleGroups {
         }
         checkRests(now: now)
         peers.sendIdleChanges()
-        guard peers.heartbeats.beginRoundIfDue(now: now, wallTime: loop.clock.ownTime) else {
-            return
-        }
+        guard
+            peers.heartbeats.beginRoundIfDue(
+                isFull: loop.isFull, now: now, wallTime: loop.clock.ownTime)
+        else { return }
         peers.beat(now: now)
         loop.schedule.expectHeartbeat(at: peers.heartbeats.pace.next)
         for (node, var heartbeat) in peers.heartbeats.round(now: now) {
@@ -284,7 +285,7 @@ package final class IdleGroups {
     // MARK: Groups with work
 
     private func mayShare(_ tablet: Tablet, now: Instant) -> Bool {
-        tablets.count >= loop.configuration.sharedHeartbeatsFrom
+        (tablets.count >= loop.configuration.sharedHeartbeatsFrom || loop.isFull)
             && tablet.status.mayShareHeartbeats(now: now) && mayLeadIdleGroups
     }
 

@@ -78,8 +78,16 @@ extension SimulatedCluster {
         }
     }
 
+    /// Returns the busy share that a server would report before a turn; nil for no report.
+    private func busyPercent(of host: SimulatedHost) -> Int? {
+        guard let span = options.fullSpan else { return host.capacity?.measureIfDue(now: now) }
+        // The nodes change at different times.
+        let time = now.since(.zero) + span * host.number / 3
+        return (time.nanoseconds / span.nanoseconds).isMultiple(of: 2) ? 100 : 0
+    }
+
     private func turn(_ process: SimulatedProcess) {
-        if let percent = process.host.capacity?.measureIfDue(now: now) {
+        if let percent = busyPercent(of: process.host) {
             process.node.observe(busyPercent: percent)
         }
         let effects = process.node.turn(

@@ -280,6 +280,8 @@ package struct ClusterOptions: Sendable {
     /// The time between an event and the turn that handles the event. Events that arrive meanwhile
     /// share the turn.
     package var turnDelay = TimeSpan.microseconds(20)
+    /// The time after which each node changes between full and idle; nil if no node is ever full.
+    package var fullSpan: TimeSpan?
 
     /// A cluster of three nodes, with one tablet and logs of 1 MiB.
     package init(seed: UInt64) {

@@ -90,6 +90,9 @@ struct CombinedDrawing {
         if sharing.happens(percent: 60) { file.setting[.archivePercent] = 10_000 }
         if sharing.happens(percent: 50) { file.setting[.compactionTurns] = 1 }
         if sharing.happens(percent: 40) { file.setting[.tinyTurns] = 1 }
+        if sharing.happens(percent: 40) {
+            file.setting[.fullMilliseconds] = sharing.pick([700, 6_000])
+        }
         guard drawing.draws.happens(percent: 25) else { return file }
         let lines = drawing.draw(lines)
         for dimension in lines.dimensions { file.setting[dimension] = lines[dimension] }

@@ -71,6 +71,8 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case compareSeconds = "compare-s"
     /// The number of replicas from which a node's heartbeats speak for groups with work.
     case sharedFrom = "shared-from"
+    /// The time for which a node lacks processor time, and then has enough again, in ms.
+    case fullMilliseconds = "full-ms"
     /// The trimmed entries that a replica archives, in percent of its tables.
     case archivePercent = "archive-percent"
     /// The number of compactions that a node runs at a time.
@@ -205,6 +207,7 @@ extension Setting {
             // Longer turns have work for several tablets.
             (options.threads, options.turnDelay) = (threads, .microseconds(300))
         }
+        options.fullSpan = self[.fullMilliseconds].map { .milliseconds(max(1, $0)) }
         options.isLogReserved = self[.ballastKibibytes] != nil
         options.forcedPercent = self[.placementChecks] == 1 ? 15 : 100
         options.hasMasterKeys = self[.keyMilliseconds] != nil
