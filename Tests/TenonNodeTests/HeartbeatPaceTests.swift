@@ -81,6 +81,14 @@ import Testing
         #expect(pauses == [200, 170, 50, 185])
     }
 
+    @Test func `a node wakes for the heartbeat that it leaves out`() {
+        var pace = HeartbeatPace(NodeConfiguration.Timers())
+        pace.sent(now: .zero, wallTime: WallTime(milliseconds: 1_000), isHalved: true)
+        pace.hurry()
+        let turns = [0, 49, 50].map { pace.nextTurn(now: .zero + .milliseconds($0)).since(.zero) }
+        #expect(turns.map(\.wholeMilliseconds) == [50, 50, 100])
+    }
+
     @Test func `a long pause alone makes no node look for a relay`() {
         var pace = HeartbeatPace(NodeConfiguration.Timers())
         for _ in 0..<2 { pace.sent(now: pace.next, wallTime: WallTime(milliseconds: 0)) }

@@ -70,7 +70,7 @@ import Testing
             leader.observe(busyPercent: percent)
             // The leader changes its way at its next tick.
             for _ in 0..<30 {
-                _ = cluster.put(key, "1")
+                try #require(cluster.put(key, "1") != nil)
                 cluster.run(for: .milliseconds(20))
             }
             return try followerStaysIdle(in: cluster)

@@ -116,6 +116,16 @@ import Testing
         }
     }
 
+    @Test(arguments: [5, 45, 85, 95])
+    func `a quota with the period of a full node's heartbeats does not hide it`(phase: Int) throws {
+        let stage = try Stage(nodes: 5)
+        let node = try #require(stage.cluster.leader())
+        stage.cluster.host(node).node?.observe(busyPercent: 100)
+        let present = Int(stage.cluster.wallTime.milliseconds % 100)
+        stage.cluster.run(for: .milliseconds(1_000 + phase - present))
+        #expect(stage.throttle([node], frozen: 90, running: 10, seconds: 10) { !stage.leads(node) })
+    }
+
     @Test func `a slow node hands over without a directory`() throws {
         let stage = try Stage(nodes: 5)
         let node = try #require(stage.cluster.leader())

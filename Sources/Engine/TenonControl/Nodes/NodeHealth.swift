@@ -126,7 +126,7 @@ package final class NodeHealth {
     /// Notes by when the next turn must begin. A strained node keeps its heartbeats frequent.
     package func endTurn(now: Instant) {
         if meter.isStrained { peers.heartbeats.hurry() }
-        meter.expectTurn(by: peers.heartbeats.pace.next, now: now)
+        meter.expectTurn(by: peers.heartbeats.pace.nextTurn(now: now), now: now)
     }
 
     /// Notes the processor time of a turn.

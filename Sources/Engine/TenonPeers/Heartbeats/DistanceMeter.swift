@@ -26,7 +26,7 @@ struct DistanceMeter {
         if RoundTrips.isNear(span) { nearUntil = now + Self.nearLife }
     }
 
-    /// Whether waits for a processor can explain the ``roundTrip``, and no timer needs it.
+    /// Whether the peer has lately answered fast, and its ``roundTrip`` lengthens no timeout.
     ///
     /// Between full nodes, nearly all answers wait. Their groups would otherwise count as far, and
     /// stop saving rounds just when they need to.

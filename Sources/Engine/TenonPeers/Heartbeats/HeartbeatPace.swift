@@ -3,10 +3,10 @@ import TenonNodeSettings
 
 /// The times of a node's heartbeats to its peers (Rule C9).
 ///
-/// An idle node sends every fourth heartbeat, and a *thrifty* node every second. Timeouts count from
-/// the last heartbeat, so the longer pauses delay no failover. They end at round times of the wall
-/// clock, so such nodes send together, and one turn handles several peers. A wrong clock costs only
-/// this saving.
+/// An idle node sends every fourth heartbeat, and a full node with many peers every other one.
+/// Timeouts count from the last heartbeat, so the longer pauses delay no failover. They end at round
+/// times of the wall clock, so such nodes send together, and one turn handles several peers. A wrong
+/// clock costs only this saving.
 package struct HeartbeatPace {
     private let interval: TimeSpan
     private let idleInterval: TimeSpan
@@ -33,6 +33,15 @@ package struct HeartbeatPace {
     /// Whether the current pause is longer than that of a busy node.
     var isSlow: Bool { next > nextIfBusy }
 
+    /// Returns the latest time of the node's next turn.
+    ///
+    /// A full node also wakes for the heartbeat that it leaves out. Its lateness would otherwise
+    /// miss a processor quota that has the period of its heartbeats (Rule R8).
+    package func nextTurn(now: Instant) -> Instant {
+        let usual = last + interval
+        return nextIfBusy > usual && now < usual ? min(next, usual) : next
+    }
+
     /// Whether the answers to the last heartbeat should have arrived (Rule C1).
     func areAnswersDue(now: Instant) -> Bool { now >= nextIfBusy }
 
@@ -47,10 +56,12 @@ package struct HeartbeatPace {
     mutating func sendSoon() { next = .zero }
 
     /// Notes a heartbeat, and begins a long pause.
-    mutating func sent(now: Instant, wallTime: WallTime, isThrifty: Bool = false) {
-        if now > last + interval * 2 { graceEnd = last + idleSilenceMax }
+    ///
+    /// - Parameter isHalved: whether the node leaves out every other heartbeat while it has work.
+    mutating func sent(now: Instant, wallTime: WallTime, isHalved: Bool = false) {
+        if isHalved || now > last + interval * 2 { graceEnd = last + idleSilenceMax }
         last = now
-        nextIfBusy = now + (isThrifty ? pause(toMultipleOf: idleInterval / 2, wallTime) : interval)
+        nextIfBusy = now + (isHalved ? pause(toMultipleOf: idleInterval / 2, wallTime) : interval)
         next = max(nextIfBusy, now + pause(toMultipleOf: idleInterval, wallTime))
     }
 

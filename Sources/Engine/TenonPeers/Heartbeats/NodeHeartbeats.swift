@@ -28,13 +28,13 @@ package struct NodeHeartbeats {
     /// The round trips of the routes to the peers, as of the last heartbeat (Rule C1).
     package private(set) var roundTrips = RoundTrips()
     private var delays = SlackMeter()
-    /// The time of the next heartbeat, as the last turn knew it. A ``hurry()`` since is no delay.
-    private var plannedBeat = Instant.zero
+    /// The latest time of the next turn, as the last turn knew it. A ``hurry()`` since is no delay.
+    private var plannedTurn = Instant.zero
 
     /// The silence after which a peer's distance lengthens no timer.
     private static let distanceLife = TimeSpan.seconds(5)
     /// The number of peers from which heartbeats take a notable part of a full node's time.
-    private static let thriftyPeersMin = 4
+    private static let halvingPeersMin = 4
 
     init(boot: BootNumber, others: [NodeID], timers: NodeConfiguration.Timers) {
         self.boot = boot
@@ -74,7 +74,7 @@ package struct NodeHeartbeats {
 
     /// Returns the time of the next heartbeat, or an earlier time at which a peer counts as silent.
     func nextDeadline(patience: TimeSpan) -> Instant {
-        var due = pace.next
+        var due = min(pace.next, plannedTurn)
         for index in peers.indices {
             due = min(due, peers[index].following.deadline(after: patience) ?? due)
             if peers[index].pulse.wasFresh {
@@ -94,7 +94,7 @@ package struct NodeHeartbeats {
 
     /// Updates the ``slack`` of a node with this number of replicas.
     package mutating func beginTurn(replicas: Int, now: Instant) {
-        delays.beginTurn(due: plannedBeat, replicas: replicas, now: now)
+        delays.beginTurn(due: plannedTurn, replicas: replicas, now: now)
     }
 
     /// Returns the age of a round trip at which the node looks for a relay (Rule C8).
@@ -109,13 +109,13 @@ package struct NodeHeartbeats {
     ///
     /// - Parameter isFull: whether the node lacks processor time.
     package mutating func beginRoundIfDue(isFull: Bool, now: Instant, wallTime: WallTime) -> Bool {
-        defer { plannedBeat = pace.next }
+        defer { plannedTurn = pace.nextTurn(now: now) }
         let isMissingAnswer = pace.areAnswersDue(now: now) && !isAnswered
         guard isMissingAnswer || now >= pace.next else { return false }
         measureRoutes(isFull: isFull, now: now)
         // The answers of distant peers are old when they arrive, so they leave no time to spare.
-        let isThrifty = isFull && peers.count >= Self.thriftyPeersMin && roundTrips.isEmpty
-        pace.sent(now: now, wallTime: wallTime, isThrifty: isThrifty)
+        let isHalved = isFull && peers.count >= Self.halvingPeersMin && roundTrips.isEmpty
+        pace.sent(now: now, wallTime: wallTime, isHalved: isHalved)
         if isMissingAnswer { pace.hurry() }
         return true
     }

@@ -44,7 +44,7 @@ struct ProposalPace {
         let mayWait =
             isBusy && facts.isNear && !facts.areLocksAwaited && facts.draftBytes < Self.bulkBytes
         let wantsWait = facts.draftBytes > 0 ? facts.isReplicating : facts.hasSteps
-        let end = until ?? now + (savesTime ? Self.fullWaitMax : Self.waitMax)
+        let end = min(until ?? .distantFuture, now + (savesTime ? Self.fullWaitMax : Self.waitMax))
         until = mayWait && wantsWait && now < end ? end : nil
     }
 }

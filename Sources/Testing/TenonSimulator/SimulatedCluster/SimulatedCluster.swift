@@ -280,7 +280,7 @@ package struct ClusterOptions: Sendable {
     /// The time between an event and the turn that handles the event. Events that arrive meanwhile
     /// share the turn.
     package var turnDelay = TimeSpan.microseconds(20)
-    /// The time after which each node changes between full and idle; nil if no node is ever full.
+    /// The time after which each node changes between full and not full; nil if capacities decide.
     package var fullSpan: TimeSpan?
 
     /// A cluster of three nodes, with one tablet and logs of 1 MiB.
