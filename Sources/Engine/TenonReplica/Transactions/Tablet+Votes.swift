@@ -16,12 +16,15 @@ extension Tablet {
     package func receive(_ message: TransactionMessage, now: Instant) -> Bool {
         let isNewLeader = followLeadership(now: now)
         let machine = machine
+        let plannedVisit = transactions.pace.isWaiting ? transactionDeadline : nil
         transactions.lead?.votes.receive(
             message, lastVersion: machine.lastVersion,
             isPastVoting: message.header.map(machine.isPastVoting)
                 ?? machine.hasVoted(on: message.name.id), now: now)
-        return isNewLeader || transactions.lead?.votes.hasMessages == true
-            || !transactions.pace.isWaiting && transactions.lead?.votes.hasSteps == true
+        if isNewLeader || transactions.lead?.votes.hasMessages == true { return true }
+        guard let plannedVisit else { return transactions.lead?.votes.hasSteps == true }
+        // Steps wait for the pace, but a new step can bring the next round of the exchange forward.
+        return transactionDeadline ?? plannedVisit < plannedVisit
     }
 
     /// Starts the exchange when this replica begins to serve as the leader, and drops the exchange
