@@ -337,7 +337,10 @@ package final class Simulation {
 
     /// Lets the retention pass without a request, and then checks the garbage of each replica.
     private func checkAgedReplicas() {
-        pass(cluster.options.retention + AgedReplicaCheck.patience)
+        let rest = cluster.options.retention + AgedReplicaCheck.patience
+        pass(rest)
+        // A border of load merges during the rest. Until the end, both tablets have the same keys.
+        if !mergesUnderWay.isEmpty { pass(rest) }
         let check = AgedReplicaCheck(
             isEncrypted: scenario.setting[.keyMilliseconds] != nil,
             workloads: runs.compactMap { $0.workload as? AgingWorkload }, tablets: dataTablets)
