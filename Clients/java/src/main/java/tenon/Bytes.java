@@ -7,6 +7,7 @@ import java.nio.CharBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.util.Arrays;
 import java.util.Base64;
+import tenon.TenonException.Kind;
 
 /** An immutable key or value. Keys are sorted by their unsigned bytes. */
 public final class Bytes implements Comparable<Bytes> {
@@ -31,6 +32,30 @@ public final class Bytes implements Comparable<Bytes> {
   /** Returns a copy of the array. */
   public static Bytes of(byte[] array) { return new Bytes(array.clone()); }
 
+  /**
+   * Returns the JSON of a value, in the form that the libraries for Swift and Python read.
+   *
+   * <p>A value consists of records, lists, arrays, maps, Optional, enums, String, Boolean, numbers, UUID, Instant and
+   * bytes. A record omits its fields that are null or empty. An Instant is rounded to milliseconds.
+   *
+   * @throws IllegalArgumentException if a part has another type; the message names its field
+   */
+  public static Bytes json(Object value) { return JsonWriter.value(value); }
+
+  /**
+   * Reads JSON into one of the types of {@link #json}. A missing field becomes null or an empty Optional, and an
+   * unknown field is ignored. JSON that does not fit the type is a MALFORMED_VALUE, whose message names the field.
+   */
+  public <T> T decoded(Class<T> type) {
+    Object parsed;
+    try {
+      parsed = JsonParser.parse(text());
+    } catch (IllegalArgumentException malformed) {
+      throw Kind.MALFORMED_VALUE.error("the value is not JSON: " + malformed.getMessage());
+    }
+    return JsonReader.read(parsed, type);
+  }
+
   /** Returns a copy of the bytes. */
   public byte[] toArray() { return array.clone(); }
 
@@ -47,6 +72,15 @@ public final class Bytes implements Comparable<Bytes> {
     byte[] longer = Arrays.copyOf(array, array.length + 1);
     longer[array.length] = (byte) last;
     return new Bytes(longer);
+  }
+
+  /** Returns the bytes, decoded from UTF-8. Other bytes are a MALFORMED_VALUE. */
+  String text() {
+    try {
+      return UTF_8.newDecoder().decode(ByteBuffer.wrap(array)).toString();
+    } catch (CharacterCodingException cause) {
+      throw new TenonException(Kind.MALFORMED_VALUE, "the value is not UTF-8: use value()", cause);
+    }
   }
 
   String base64() { return Base64.getEncoder().encodeToString(array); }

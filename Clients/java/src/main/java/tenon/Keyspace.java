@@ -1,17 +1,11 @@
 package tenon;
 
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import tenon.TenonException.Kind;
 
 /** The keys of one keyspace. Reads see the newest values, and each write runs at most once. */
 public final class Keyspace extends PagedReads {
-  /** The longest TTL. A receipt without a TTL would get the keyspace's default, and its work could run again. */
-  private static final Duration RECEIPT_LIFETIME = Duration.ofDays(36_525);
-
   Keyspace(Calls calls) { super(calls, List.of(Range.ALL)); }
 
   /** Returns the same keyspace with another timeout for each call. */
@@ -21,6 +15,12 @@ public final class Keyspace extends PagedReads {
 
   /** Sets a key to a text, and returns its version. */
   public long put(String key, String value) { return put(Bytes.of(key), Bytes.of(value)); }
+
+  /** Sets a key to the {@linkplain Bytes#json JSON} of a record, and returns its version. */
+  public long put(String key, Record value) { return put(Bytes.of(key), value); }
+
+  /** Sets a key to the {@linkplain Bytes#json JSON} of a record, and returns its version. */
+  public long put(Bytes key, Record value) { return put(key, Bytes.json(value)); }
 
   /** Sets a value, and returns its version. */
   public long put(Bytes key, Bytes value) { return put(key, value, Condition.NONE, null); }
@@ -83,26 +83,21 @@ public final class Keyspace extends PagedReads {
    * Runs a transaction, unless one was committed under the business key {@code key}.
    *
    * <p>The key stores a digest of the request and the result of {@code work}. So any process can repeat the call after
-   * any error, and gets the first result. Another request fails as KEY_REUSED. Requests and results consist of null,
-   * String, Boolean, Integer, Long, List and Map. An Integer comes back as a Long.
+   * any error, and gets the first result. Another request fails as KEY_REUSED. Requests and results have the types of
+   * {@link Bytes#json}, but a request has no float or double. The result comes back as plain JSON: null, String,
+   * Boolean, Long, BigDecimal, List and Map.
    *
    * @param lifetime the time after which the key is deleted; null for a hundred years, also under a default TTL
    */
   public <E extends Exception> Object once(Bytes key, Object request, Duration lifetime, Transaction.Work<?, E> work)
       throws E {
-    String digest = sha256(Json.encoded(request)).base64();
-    return transaction(tx -> {
-      Bytes stored = tx.get(key).map(Item::value).orElse(null);
-      if (stored == null) {
-        Json fresh = new Json().with("request", digest);
-        fresh.fields().put("result", work.run(tx));
-        tx.put(key, stored = Json.encoded(fresh), lifetime == null ? RECEIPT_LIFETIME : lifetime);
-      }
-      Json receipt = Json.parse(stored.toString());
-      if (!receipt.has("request")) throw Kind.MALFORMED_VALUE.error("the value of " + key + " is no receipt");
-      if (digest.equals(receipt.text("request"))) return receipt.fields().get("result");
-      throw Kind.KEY_REUSED.error("another request has run under the key " + key).naming(key, Optional.empty());
-    });
+    return transaction(Receipts.guard(key, request, lifetime, Object.class, work));
+  }
+
+  /** Runs a transaction like {@link #once(Bytes, Object, Duration, Transaction.Work)}, for a result of this type. */
+  public <T, E extends Exception> T once(
+      Bytes key, Object request, Duration lifetime, Class<T> type, Transaction.Work<? extends T, E> work) throws E {
+    return transaction(Receipts.guard(key, request, lifetime, type, work));
   }
 
   /** Returns a snapshot with all acknowledged writes to the ranges, by default to all keys. */
@@ -136,13 +131,5 @@ public final class Keyspace extends PagedReads {
   /** Acquires a lock, and renews it three times per lease. If it stays taken for the whole wait, this is a CONFLICT. */
   public Lock lock(Bytes key, Duration lease, Duration wait) {
     return Lock.acquire(calls, key, lease.toMillis(), wait);
-  }
-
-  private static Bytes sha256(Bytes bytes) {
-    try {
-      return new Bytes(MessageDigest.getInstance("SHA-256").digest(bytes.array));
-    } catch (NoSuchAlgorithmException error) {
-      throw new AssertionError("each JDK has SHA-256", error);
-    }
   }
 }

@@ -20,7 +20,7 @@ public final class TenonException extends RuntimeException {
     /** The keyspace is full. Reads and deletes still work. */ QUOTA_EXCEEDED,
     /** The tablet no longer knows whether the write happened: read the key. */ SESSION_EXPIRED,
     /** The version or the position is older than the keyspace's retention. */ HISTORY_GONE,
-    /** The bytes are not the text, tuple or receipt that the call expects. */ MALFORMED_VALUE,
+    /** The bytes are not the text, tuple, JSON or receipt that the call expects. */ MALFORMED_VALUE,
     /** Another request has already run under the key of {@link Keyspace#once}. */ KEY_REUSED,
     /** The token or a certificate is not valid, or lacks the right for this request. */ DENIED,
     /** The thread was interrupted. Its interrupt status stays set. */ CANCELLED,

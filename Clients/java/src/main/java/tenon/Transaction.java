@@ -72,6 +72,12 @@ public final class Transaction implements Reads {
   /** Sets a key to a text. */
   public void put(String key, String value) { put(Bytes.of(key), Bytes.of(value), null); }
 
+  /** Sets a key to the {@linkplain Bytes#json JSON} of a record. */
+  public void put(String key, Record value) { put(Bytes.of(key), value); }
+
+  /** Sets a key to the {@linkplain Bytes#json JSON} of a record. */
+  public void put(Bytes key, Record value) { put(key, Bytes.json(value)); }
+
   /** Sets a value. */
   public void put(Bytes key, Bytes value) { put(key, value, null); }
 
@@ -105,6 +111,9 @@ public final class Transaction implements Reads {
   public void append(Bytes prefix, Bytes value) {
     running(() -> steps.add(new Json().with("op", "append").with("prefix64", prefix).with("value64", value)));
   }
+
+  /** Appends the {@linkplain Bytes#json JSON} of a record. */
+  public void append(Bytes prefix, Record value) { append(prefix, Bytes.json(value)); }
 
   /** Lets the transaction fail as LOCK_LOST unless this lock of its keyspace is still held. */
   public void require(Lock lock) { running(() -> holders.put(lock.key(), Bytes.of(lock.holder()))); }
