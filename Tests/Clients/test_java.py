@@ -30,3 +30,6 @@ class Java(OneNodeTest):
 
     def test_records(self) -> None:
         self.junit("RecordsTest")
+
+    def test_futures(self) -> None:
+        self.junit("FuturesTest")

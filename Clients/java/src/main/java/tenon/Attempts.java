@@ -134,12 +134,13 @@ final class Attempts {
         return new Reply(node, sentAt, status, epoch, times, new Json(), connection);
       }
       Json json = Json.parse(connection.bodyUpTo(Connection.END));
-      node.giveBack(connection);
+      if (Cancellation.takeBack()) node.giveBack(connection);
+      else connection.close();
       boolean isTenons = json.is("ok") || json.has("outcome");
       return new Reply(node, sentAt, status, epoch, times, isTenons ? json : new Json(), null);
     } catch (IOException cause) {
       connection.close();
-      node.closeIdle();
+      if (!Cancellation.isDue()) node.closeIdle();
       throw failure(node + " has not answered", cause, true);
     }
   }
@@ -149,8 +150,10 @@ final class Attempts {
   private Connection connection(Node node, long patience) throws Failure {
     SSLSocketFactory sockets = sockets(node);
     Connection connection = node.takeIdle(sockets);
-    if (connection != null) return connection;
-    connection = new Connection(sockets);
+    boolean isOpen = connection != null;
+    if (!isOpen) connection = new Connection(sockets);
+    Cancellation.lend(connection);
+    if (isOpen) return connection;
     lifetime.adopt(connection);
     try {
       var address = node.address != null ? node.address : node.endpoint.lookUp().get(0);

@@ -16,6 +16,9 @@ record Calls(Transport transport, String keyspace, long timeout, Long deadline, 
 
   Calls reading(Long version, Long until) { return new Calls(transport, keyspace, timeout, until, version); }
 
+  /** Returns the same calls with one deadline, which counts from now. */
+  Calls startingNow() { return reading(at, end()); }
+
   String path(String route) { return "/v1/" + route + "/" + escaped(Bytes.of(keyspace)); }
 
   /** Returns bytes as a part of a URL. */

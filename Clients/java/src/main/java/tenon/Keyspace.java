@@ -13,6 +13,11 @@ public final class Keyspace extends PagedReads {
     return new Keyspace(new Calls(calls.transport(), calls.keyspace(), timeout.toMillis(), null, null));
   }
 
+  /** Returns the same keyspace, with futures as the results of its calls. */
+  public AsyncKeyspace async() { return new AsyncKeyspace(this); }
+
+  @Override Keyspace startingNow() { return new Keyspace(calls.startingNow()); }
+
   /** Sets a key to a text, and returns its version. */
   public long put(String key, String value) { return put(Bytes.of(key), Bytes.of(value)); }
 

@@ -16,6 +16,8 @@ final class Lifetime {
 
   boolean isOver() { return end.getCount() == 0; }
 
+  static TenonException closedError() { return TenonException.Kind.INVALID.error("the client is closed"); }
+
   /** Closes a connection when the lifetime is over, which may be at once. */
   void adopt(Connection connection) {
     connections.add(connection);
@@ -24,10 +26,16 @@ final class Lifetime {
 
   /** Runs {@code work} on a new thread. It may wait only for adopted connections, and in {@link #pause}. */
   Thread start(String name, Runnable work) {
+    Thread thread = thread(name, work);
+    thread.start();
+    return thread;
+  }
+
+  /** Returns a thread that has not started, and that {@link #awaitThreads} waits for. */
+  Thread thread(String name, Runnable work) {
     var thread = new Thread(work, name);
     thread.setDaemon(true);
     threads.add(thread);
-    thread.start();
     return thread;
   }
 
@@ -40,14 +48,18 @@ final class Lifetime {
     }
   }
 
-  /** Closes all connections, and waits for the threads. */
+  /** Closes all connections, and ends all pauses. */
   void end() {
     end.countDown();
     for (Connection connection : connections.toArray(new Connection[0])) connection.close();
+  }
+
+  /** Waits for the other threads. A stage of a future can close the client from one of them. */
+  void awaitThreads() {
     long deadline = Transport.now() + JOIN_MILLIS_MAX;
     try {
       for (Thread thread : threads.toArray(new Thread[0])) {
-        TimeUnit.MILLISECONDS.timedJoin(thread, deadline - Transport.now());
+        if (thread != Thread.currentThread()) TimeUnit.MILLISECONDS.timedJoin(thread, deadline - Transport.now());
       }
     } catch (InterruptedException interrupt) {
       Thread.currentThread().interrupt();

@@ -21,7 +21,8 @@ public final class Lock implements AutoCloseable {
   private final Mutex mutex = new Mutex();
   private volatile long renewedAt;
   private volatile TenonException loss;
-  private volatile boolean isClosed;
+  private volatile boolean isRenewalStopped;
+  private boolean isClosed;
 
   private Lock(Calls calls, Bytes key, long lease, Reply reply) {
     this.calls = calls;
@@ -63,11 +64,26 @@ public final class Lock implements AutoCloseable {
   /** Releases the lock. Fails as LOCK_LOST if it was not renewed in time, and as DENIED if it may stay. */
   @Override public void close() { mutex.run(this::release); }
 
+  /** Lets the lease run out, without a request. */
+  void stopRenewal() {
+    isRenewalStopped = true;
+    renewal.interrupt();
+  }
+
+  /** Releases a lock that has no holder who could handle an error. */
+  void abandon() {
+    try {
+      close();
+    } catch (TenonException error) {
+      loss = error;
+    }
+  }
+
   private void release() {
     if (isClosed) return;
     var lost = hasLease() ? null : new TenonException(Kind.LOCK_LOST, "the lock was not renewed in time", loss);
     isClosed = true;
-    renewal.interrupt();
+    stopRenewal();
     boolean wasInterrupted = Thread.interrupted();
     try {
       calls.transport().send(new Request("DELETE", target(calls, key, "holder=" + holder()), true, 0), calls.end());
@@ -84,7 +100,7 @@ public final class Lock implements AutoCloseable {
     return calls.path("lock") + "/" + Calls.escaped(key) + "?" + query + "&";
   }
 
-  private boolean isRenewed() { return !isClosed && !calls.transport().lifetime.isOver(); }
+  private boolean isRenewed() { return !isRenewalStopped && !calls.transport().lifetime.isOver(); }
 
   private boolean hasLease() { return loss == null && Transport.now() < leaseEnd(); }
 

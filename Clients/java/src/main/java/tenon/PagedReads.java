@@ -5,7 +5,7 @@ import java.util.*;
 /** The reads that a {@link Keyspace} and a {@link Snapshot} share. */
 public abstract sealed class PagedReads implements Reads permits Keyspace, Snapshot {
   final Calls calls;
-  private final List<Range> ranges;
+  final List<Range> ranges;
 
   PagedReads(Calls calls, List<Range> ranges) {
     this.calls = calls;
@@ -27,6 +27,9 @@ public abstract sealed class PagedReads implements Reads permits Keyspace, Snaps
     require(keys);
     return calls.scan(keys, limit, reverse);
   }
+
+  /** Returns a copy for one call that starts later, but whose timeout counts from now. */
+  abstract PagedReads startingNow();
 
   private void require(Range keys) {
     if (ranges.stream().anyMatch(each -> each.covers(keys))) return;

@@ -8,4 +8,9 @@ public final class Snapshot extends PagedReads {
 
   /** Returns the version of all reads. */
   public long version() { return calls.at(); }
+
+  /** Returns the same reads as futures. */
+  public AsyncSnapshot async() { return new AsyncSnapshot(this); }
+
+  @Override Snapshot startingNow() { return new Snapshot(calls.startingNow(), ranges); }
 }

@@ -54,10 +54,10 @@ public final class Tenon implements AutoCloseable {
   public Keyspace keyspace(String name) { return new Keyspace(new Calls(transport, name, TIMEOUT_MILLIS, null, null)); }
 
   /**
-   * Ends the client's watches, running calls, threads and connections. A lock is no longer renewed, and stays taken
-   * until its lease ends. So close locks first.
+   * Ends the client's watches, running calls, futures, threads and connections. A lock is no longer renewed, and stays
+   * taken until its lease ends. So close locks first.
    */
-  @Override public void close() { transport.lifetime.end(); }
+  @Override public void close() { transport.close(); }
 
   /** Returns a source of factories that gives another object only for other certificates. */
   private static Supplier<SSLSocketFactory> sockets(SSLContext tls) {

@@ -19,6 +19,7 @@ final class Transport {
   private static final int PAUSE_MAX = 100;
 
   final Lifetime lifetime = new Lifetime();
+  final Workers workers = new Workers(lifetime);
   final Nodes nodes;
   private final ClusterClock clock = new ClusterClock();
   private final Epochs epochs;
@@ -37,6 +38,12 @@ final class Transport {
   static long pauseAfter(int failures) {
     long longest = Math.min(1L << Math.min(failures, 10), PAUSE_MAX);
     return ThreadLocalRandom.current().nextLong(longest / 2, longest + 1);
+  }
+
+  void close() {
+    lifetime.end();
+    workers.end();
+    lifetime.awaitThreads();
   }
 
   /** Whether a recovery has ended the epoch of an open stream. */
@@ -70,8 +77,8 @@ final class Transport {
       epochs.refresh(deadline);
       Node node = nodes.current();
       long start = now();
-      if (Thread.currentThread().isInterrupted()) error = Kind.CANCELLED.error("the thread was interrupted");
-      if (Thread.currentThread().isInterrupted() || lifetime.isOver() || start >= deadline) break;
+      if (Cancellation.isDue()) error = Kind.CANCELLED.error("the thread was interrupted");
+      if (Cancellation.isDue() || lifetime.isOver() || start >= deadline) break;
       Failure failure;
       try {
         long limit = Math.min(patience, deadline - start);
@@ -88,6 +95,7 @@ final class Transport {
       int status = failure.status;
       if (status == 412) throw error; // This is also the outcome of all earlier attempts.
       isInDoubt |= request.isWrite() && error.outcome() == TenonException.Outcome.UNKNOWN;
+      if (status == 0 && Cancellation.isDue()) continue; // The node is not at fault, so the client stays with it.
       boolean isFinal = status != 0 && status != 429 && status != 503 && status != 504;
       if (failure.keyLead != null && isInDoubt) {
         failure.pause = failure.keyLead; // An earlier attempt can still run, so the key must stay.
@@ -106,7 +114,7 @@ final class Transport {
       if (now() + pause >= deadline) break;
       lifetime.pause(pause);
     }
-    if (lifetime.isOver()) error = Kind.INVALID.error("the client is closed");
+    if (lifetime.isOver()) error = Lifetime.closedError();
     if (error == null) error = Kind.UNAVAILABLE.error("the timeout has passed before the request was sent");
     throw error.inDoubt(isInDoubt);
   }
