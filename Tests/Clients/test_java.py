@@ -1,14 +1,28 @@
 """Runs the JUnit tests in the folder java, for the parts that only the Java library has."""
 
+import contextlib
 import os
+import re
+import signal
 import tempfile
+from pathlib import Path
 
-from commands import run
+from cluster import ROOT, TENON
+from commands import free_port, run
 from conductor import HERE, SOURCES
 from harness import OneNodeTest
 
 # Debian's jar names all further jars of JUnit in its manifest.
 JUNIT = "/usr/share/java/junit-platform-console-standalone.jar"
+
+
+def processes_that_name(folder: Path) -> list[int]:
+    found = []
+    for file in Path("/proc").glob("[0-9]*/cmdline"):
+        with contextlib.suppress(OSError):
+            if f"{folder}/".encode() in file.read_bytes():
+                found.append(int(file.parent.name))
+    return found
 
 
 class Java(OneNodeTest):
@@ -19,11 +33,23 @@ class Java(OneNodeTest):
         sources = *SOURCES["Java"].rglob("*.java"), *HERE.glob("java/tenon/*.java")
         run("javac", "-J-XX:TieredStopAtLevel=1", "-encoding", "UTF-8", "-cp", JUNIT, "-d", cls.classes, *sources)
 
-    def junit(self, name: str) -> None:
+    def junit(self, name: str, *settings: str, status: int = 0) -> str:
+        """Runs the tests of a class, which must leave no process and no file. Returns their report."""
+        folder = self.folder()
         environment = os.environ | {"NODE_URL": self.cluster.origins["n1"], "NODE_TOKEN": self.cluster.admin}
-        java = "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{self.classes}:{JUNIT}"
+        # The extension must not pass such variables on to its commands.
+        environment["TENON_ENDPOINTS"] = f"127.0.0.1:{free_port()}"
+        java = "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", f"-Djava.io.tmpdir={folder}", *settings
+        launcher = "-cp", f"{self.classes}:{JUNIT}", "org.junit.platform.console.ConsoleLauncher"
         options = "--fail-if-no-tests", "--disable-ansi-colors", "--select-class", f"tenon.{name}"
-        run(*java, "org.junit.platform.console.ConsoleLauncher", *options, env=environment)
+        try:
+            report = run(*java, *launcher, *options, env=environment, status=status).stdout
+            self.assertEqual(list(folder.iterdir()), [])
+            self.assertEqual(processes_that_name(folder), [])
+            return report
+        finally:
+            for process in processes_that_name(folder):
+                os.kill(process, signal.SIGKILL)
 
     def test_json(self) -> None:
         self.junit("JsonTest")
@@ -33,3 +59,29 @@ class Java(OneNodeTest):
 
     def test_futures(self) -> None:
         self.junit("FuturesTest")
+
+    def test_the_extension_gives_each_test_a_keyspace(self) -> None:
+        self.junit("ExtensionUses$OneNode")
+
+    def test_the_extension_starts_three_nodes(self) -> None:
+        self.junit("ExtensionUses$ThreeNodes")
+
+    def test_the_extension_stops_its_nodes_at_an_exit(self) -> None:
+        self.junit("ExtensionUses$Exit", status=7)
+
+    def test_the_extension_names_the_remedy_for_a_missing_program(self) -> None:
+        report = self.junit("ExtensionUses$Exit", f"-Dtenon.binary={self.folder() / 'absent'}", status=1)
+        self.assertIn("absent: install Tenon, or name its program in TENON_BINARY", report)
+
+    def test_the_jars_run_the_test_of_the_guide_with_the_program_in_the_path(self) -> None:
+        folder = self.folder()
+        jars = [run(ROOT / "Clients/java/build", *option, folder).stdout.strip() for option in ([], ["--junit"])]
+        self.assertEqual(Path(jars[1]).name, Path(jars[0]).name.replace("client", "junit"))
+        guide = (ROOT / "Docs/Guides/Java.md").read_text()
+        for program, name in re.findall(r"(?s)```java\n(import .*?class (\w+) .*?)```", guide):
+            (folder / f"{name}.java").write_text(program)
+        classes = ":".join([*jars, JUNIT, str(folder)])
+        run("javac", "-J-XX:TieredStopAtLevel=1", "-cp", classes, *folder.glob("*.java"))
+        (folder / "tenon").symlink_to(TENON)
+        launcher = "org.junit.platform.console.ConsoleLauncher", "--fail-if-no-tests", "--select-class", "TransferTest"
+        run("java", "-XX:TieredStopAtLevel=1", "-cp", classes, *launcher, env={"PATH": f"{folder}:{os.environ['PATH']}"})

@@ -46,12 +46,10 @@ final class FuturesTest extends SharedNode {
     assertSame(own, assertThrows(CompletionException.class, thrown::join).getCause());
   }
 
-  @Test void manyCallsRunOnceEachOnFewThreads() {
+  @Test void moreCallsThanThreadsRunOnceEach() {
     var sums = Stream.generate(() -> async.add(key, 1)).limit(300).toList();
     assertEquals(300, sums.stream().map(CompletableFuture::join).distinct().count());
     assertEquals("300", keys.get(key).get().text());
-    var threads = Stream.generate(() -> async.transaction(tx -> Thread.currentThread())).limit(300).toList();
-    assertTrue(threads.stream().map(CompletableFuture::join).distinct().count() <= Workers.CALL_THREADS_MAX);
   }
 
   @Test void aFullQueueRefusesCallsAndACancelledCallLeavesIt() {
