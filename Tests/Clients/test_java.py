@@ -1,4 +1,4 @@
-"""Runs the JUnit tests in the folder java, for the parts that only the Java library has."""
+"""The parts that only the Java library has. Most tests are JUnit's, in the folder java."""
 
 import contextlib
 import os
@@ -8,9 +8,9 @@ import tempfile
 from pathlib import Path
 
 from cluster import ROOT, TENON
-from commands import free_port, run
-from conductor import HERE, SOURCES
-from harness import OneNodeTest
+from commands import eventually, free_port, run
+from conductor import HERE, SOURCES, started
+from harness import NAME, OneNodeTest
 
 # Debian's jar names all further jars of JUnit in its manifest.
 JUNIT = "/usr/share/java/junit-platform-console-standalone.jar"
@@ -85,3 +85,28 @@ class Java(OneNodeTest):
         (folder / "tenon").symlink_to(TENON)
         launcher = "org.junit.platform.console.ConsoleLauncher", "--fail-if-no-tests", "--select-class", "TransferTest"
         run("java", "-XX:TieredStopAtLevel=1", "-cp", classes, *launcher, env={"PATH": f"{folder}:{os.environ['PATH']}"})
+
+
+class FirstLookup(OneNodeTest):
+    """The driver looks names up in a file. A pipe without a writer lets each lookup hang."""
+
+    def setUp(self) -> None:
+        self.hosts = self.folder() / "hosts"
+        self.driver = self.enterContext(started("Java", HOSTS_FILE=str(self.hosts)))
+        self.driver.connect(self.cluster, endpoints=[f"https://{NAME}:{free_port()}"], timeoutMs=300)
+
+    def failure(self) -> str:
+        answer = self.driver.ask("put", key="a", value="1")
+        self.assert_fails(answer, "unavailable")
+        return answer["message"]
+
+    def test_a_lookup_that_hangs_holds_one_thread_and_no_call(self) -> None:
+        os.mkfifo(self.hosts)
+        eventually(lambda: "has not ended" in self.failure(), what="the error names the lookup")
+        eventually(lambda: len(self.driver.ask("threads")) == 1, what="only one thread waits for the name")
+
+    def test_a_lookup_that_fails_is_reported_and_repeated(self) -> None:
+        self.hosts.write_text("")
+        eventually(lambda: "UnknownHostException" in self.failure(), what="the error has the cause")
+        self.hosts.write_text(f"127.0.0.1 {NAME}\n")
+        eventually(lambda: "at 127.0.0.1" in self.failure(), what="the client tries the address")

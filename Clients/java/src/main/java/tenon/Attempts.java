@@ -148,6 +148,8 @@ final class Attempts {
   private SSLSocketFactory sockets(Node node) { return node.endpoint.hasTls ? tls.get() : null; }
 
   private Connection connection(Node node, long patience) throws Failure {
+    // No timeout can end a lookup. So only the threads of a roll call look names up.
+    if (node.address == null) throw failure("cannot connect to " + node, node.endpoint.lookupFailure(), false);
     SSLSocketFactory sockets = sockets(node);
     Connection connection = node.takeIdle(sockets);
     boolean isOpen = connection != null;
@@ -156,8 +158,7 @@ final class Attempts {
     if (isOpen) return connection;
     lifetime.adopt(connection);
     try {
-      var address = node.address != null ? node.address : node.endpoint.lookUp().get(0);
-      connection.open(node.endpoint, address, (int) patience);
+      connection.open(node.endpoint, node.address, (int) patience);
       return connection;
     } catch (IOException cause) {
       connection.close();

@@ -25,6 +25,7 @@ final class Endpoint {
   /** The addresses that the check of the URL has found. */
   final List<InetAddress> firstAddresses;
   private final boolean needsLoopback;
+  private volatile IOException lookupFailure;
 
   private Endpoint(URI url, boolean allowsPlainHttp) {
     Matcher parts = AUTHORITY.matcher(url.getRawAuthority() == null ? "" : url.getRawAuthority());
@@ -54,7 +55,7 @@ final class Endpoint {
   }
 
   /** Returns the present addresses. Throws if there is none, or if one would reveal the token. */
-  List<InetAddress> lookUp() throws IOException {
+  private List<InetAddress> lookUp() throws IOException {
     List<InetAddress> addresses = Arrays.stream(InetAddress.getAllByName(host)).distinct().toList();
     if (needsLoopback && !addresses.stream().allMatch(InetAddress::isLoopbackAddress)) {
       throw new UnknownHostException(host + " has an address beyond loopback");
@@ -67,7 +68,14 @@ final class Endpoint {
     try {
       return lookUp();
     } catch (IOException failure) {
+      lookupFailure = failure;
       return List.of();
     }
+  }
+
+  /** Returns the reason why the name has no address yet. */
+  IOException lookupFailure() {
+    IOException last = lookupFailure;
+    return last != null ? last : new IOException("the lookup of " + host + " has not ended");
   }
 }
