@@ -5,9 +5,14 @@
         accounts.put("alice", "100")
 
 Times are in seconds. Threads can share all objects. A call that fails raises a `TenonError`.
+`AsyncClient` has the same calls for asyncio.
 """
 
-from ._client import Client, Keyspace
+from ._asyncio.client import AsyncClient, AsyncKeyspace, AsyncSnapshot
+from ._asyncio.scopes import AsyncLock, AsyncTransaction, AsyncWatch
+from ._blocking.client import Client, Keyspace, Snapshot
+from ._blocking.scopes import Lock, Transaction, Watch
+from ._changes import Change, Delete, DeleteRange, Event, Put
 from ._errors import (
     ConditionFailed,
     Conflict,
@@ -26,14 +31,11 @@ from ._errors import (
     TooLarge,
     Unavailable,
 )
-from ._lock import Lock
-from ._reads import Snapshot
-from ._transaction import Transaction
 from ._tuples import Part, Stamp, pack, unpack
 from ._values import Condition, Data, Item, Page, Range
-from ._watch import Change, Delete, DeleteRange, Event, Put, Watch
 
 __all__ = [
+    "AsyncClient", "AsyncKeyspace", "AsyncLock", "AsyncSnapshot", "AsyncTransaction", "AsyncWatch",
     "Change", "Client", "Condition", "ConditionFailed", "Conflict", "Data", "Delete",
     "DeleteRange", "Denied", "DiskFull", "Event", "HistoryGone", "Invalid", "Item", "KeyReused",
     "Keyspace", "Lock", "LockLost", "MalformedValue", "Outcome", "Overloaded", "Page", "Part",

@@ -103,6 +103,9 @@ class Range:
         return self.start <= key and (self.end is None or key < self.end)
 
 
+ALL = Range()
+
+
 @dataclass(frozen=True)
 class Condition:
     """The state that a key must have for a write. Set exactly one field."""

@@ -1,34 +1,61 @@
-"""The client and its keyspaces."""
+"""The blocking client and its keyspaces."""
 
 import dataclasses
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, Self, TypeVar
 
-from . import _endpoints, _transaction
-from ._errors import Invalid
-from ._lock import Lock
-from ._reads import ALL, Calls, Reader, Snapshot
-from ._tls import File, TlsFiles
-from ._transaction import Transaction
-from ._transport import Transport
-from ._values import (
-    INT_MAX,
-    INT_MIN,
-    Condition,
-    Data,
-    Json,
-    Range,
-    addition_json,
-    condition_json,
-    merged,
-    range_json,
-    step_json,
-    to_base64,
-    to_bytes,
-)
-from ._watch import Watch
+from .._core import closures, lock, once, writes
+from .._core.calls import Calls
+from .._core.reads import Reads, Scan
+from .._core.watch import Follower
+from .._http.tls import File
+from .._setup import new_sender
+from .._values import ALL, INT_MAX, INT_MIN, Condition, Data, Item, Page, Range
+from .runtime import Threads, finish
+from .scopes import Lock, Transaction, Watch, for_core
 
 Result = TypeVar("Result")
+
+
+class Reader:
+    """The reads that a keyspace and a snapshot share."""
+
+    def __init__(self, reads: Reads) -> None:
+        self._reads = reads
+        self._calls = reads.calls
+
+    def get(self, key: Data) -> Item | None:
+        """Reads a key. Returns None if the key has no value."""
+        return self.get_many([key])[0]
+
+    def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
+        """Reads several keys at one instant. Their values may have 8 MiB together."""
+        return finish(self._reads.get_many(keys))
+
+    def page(self, keys: Range, limit: int, *, after: str | None = None, reverse: bool = False) -> Page:
+        """Reads up to `limit` items, at most 10,000. `after` is the `next` of the previous page."""
+        return finish(self._reads.page(keys, limit, after, reverse))
+
+    def scan(self, keys: Range = ALL, *, limit: int | None = None, reverse: bool = False) -> Iterator[Item]:
+        """Yields the items of a range in order, as they were at one instant.
+
+        It reads each page when the loop needs it. After a long pause of the loop, it raises `HistoryGone`.
+        """
+        return _items(self._reads.scan(keys, limit, reverse))
+
+
+def _items(scan: Scan) -> Iterator[Item]:
+    while scan.has_more:
+        yield from finish(scan.next_page())
+
+
+class Snapshot(Reader):
+    """Reads that all see one instant. They work for the retention of the keyspace."""
+
+    @property
+    def version(self) -> int:
+        """The version of all reads."""
+        return self._reads.version
 
 
 class Keyspace(Reader):
@@ -36,15 +63,15 @@ class Keyspace(Reader):
 
     def with_timeout(self, seconds: float) -> "Keyspace":
         """Returns the same keyspace with another timeout for each call."""
-        return Keyspace(dataclasses.replace(self._calls, timeout=seconds), self._ranges)
+        return Keyspace(Reads(dataclasses.replace(self._calls, timeout=seconds)))
 
     def put(self, key: Data, value: Data, *, when: Condition | None = None, expires_in: float | None = None) -> int:
         """Sets a value, and returns its version. Raises `ConditionFailed` unless `when` holds."""
-        return int(self._write(step_json("put", key, expires_in, value64=to_base64(value)), when)["version"])
+        return finish(writes.put(self._calls, key, value, when, expires_in))
 
     def delete(self, key: Data, *, when: Condition | None = None) -> bool:
         """Deletes a key, and returns whether it had a value."""
-        return bool(self._write(step_json("delete", key), when)["found"])
+        return finish(writes.delete(self._calls, key, when))
 
     def add(
         self,
@@ -61,8 +88,7 @@ class Keyspace(Reader):
         The sum keeps the TTL of the value. `expires_in` counts for a value without one, or without `keep_expiry`.
         Raises `ConditionFailed` if the value is no number, or if the sum would leave its bounds.
         """
-        request = addition_json(key, amount, (minimum, maximum), expires_in, keep_expiry)
-        return int(self._write(request)["value"])
+        return finish(writes.add(self._calls, key, amount, (minimum, maximum), expires_in, keep_expiry))
 
     def delete_range(self, keys: Range, *, open_ended: bool = False) -> bool:
         """Deletes all keys of a range, and returns whether the deletion was atomic.
@@ -70,11 +96,7 @@ class Keyspace(Reader):
         A range over more than 32 tablets is deleted tablet by tablet.
         A range without a start or an end, such as that of an empty prefix, needs `open_ended`.
         """
-        is_open = not keys.start or keys.end is None
-        if is_open and not open_ended:
-            raise Invalid("the range has no start or no end: to delete all these keys, pass open_ended=True")
-        request = {"op": "deleteRange"} | range_json(keys) | ({"all": True} if is_open else {})
-        return "points" not in self._calls.run(request, is_write=True)
+        return finish(writes.delete_range(self._calls, keys, open_ended))
 
     def transaction(self, work: Callable[[Transaction], Result]) -> Result:
         """Runs a function whose reads and writes take effect at one instant. Returns its result.
@@ -83,7 +105,7 @@ class Keyspace(Reader):
         no other effects. If it raises an exception or outlasts the timeout, nothing is written.
         Its exception reaches the caller only if its reads were consistent.
         """
-        return _transaction.run(self._calls, work)
+        return finish(closures.transact(self._calls, for_core(work)))
 
     def once(
         self, key: Data, request: object, work: Callable[[Transaction], object], *, expires_in: float | None = None
@@ -96,13 +118,11 @@ class Keyspace(Reader):
 
         The key is deleted after `expires_in`, or else after a hundred years. No default TTL shortens this.
         """
-        return self.transaction(_transaction.once(key, request, work, expires_in))
+        return finish(once.once(self._calls, key, request, for_core(work), expires_in))
 
     def snapshot(self, *ranges: Range) -> Snapshot:
         """Returns a snapshot with all acknowledged writes to the ranges, by default to all keys."""
-        keys = merged(list(ranges or [ALL]))
-        answer = self._calls.run({"op": "snapshot", "of": [range_json(each) for each in keys]})
-        return Snapshot(dataclasses.replace(self._calls, at=int(answer["version"])), keys)
+        return Snapshot(finish(self._reads.snapshot(ranges)))
 
     def watch(
         self, keys: Range = ALL, *, after: str | int | None = None, in_order: bool = False, with_progress: bool = False
@@ -113,18 +133,15 @@ class Keyspace(Reader):
         `with_progress` adds an event without changes every few seconds while the range is quiet.
         A program that stores positions needs them, because an old position leaves the retention.
         """
-        return Watch(self._calls, keys, after, in_order, with_progress)
+        follower = Follower(self._calls, keys, after, in_order, with_progress)
+        return Watch(finish(follower.start()))
 
     def lock(self, key: Data, *, lease: float = 10, wait: float | None = None) -> Lock:
         """Acquires a lock, and renews it three times per `lease` until its release.
 
         Raises `Conflict` if another process holds the lock for the whole `wait`. None waits forever.
         """
-        return Lock(self._calls, to_bytes(key), lease, wait)
-
-    def _write(self, request: Json, when: Condition | None = None) -> Json:
-        condition = {} if when is None else {"if": condition_json(when)}
-        return self._calls.run(request | condition, is_write=True)
+        return Lock(finish(lock.acquire(self._calls, key, lease, wait)))
 
 
 class Client:
@@ -151,21 +168,20 @@ class Client:
             timeout: The longest time for a call with all its attempts, in seconds.
             allow_plain_http: Whether `http://` may carry the token beyond loopback, such as to a proxy.
         """
-        checked = _endpoints.parsed(endpoints, bool(ca or certificate), allow_plain_http)
-        tls = TlsFiles(ca, certificate) if any(endpoint.has_tls for endpoint in checked) else None
-        self._transport = Transport(checked, token.strip(), tls)
+        self._sender = new_sender(Threads, endpoints, token, ca, certificate, allow_plain_http)
         self._timeout = timeout
+        finish(self._sender.check_names(timeout))
 
     def keyspace(self, name: str) -> Keyspace:
         """Returns a keyspace, without a request."""
-        return Keyspace(Calls(self._transport, name, self._timeout), [ALL])
+        return Keyspace(Reads(Calls(self._sender, name, self._timeout)))
 
     def close(self) -> None:
         """Ends the client's watches, running calls, threads and connections.
 
         A lock is no longer renewed, and stays taken until its lease ends. So release locks first.
         """
-        self._transport.here().lifetime.end()
+        finish(self._sender.here().lifetime.end())
 
     def __enter__(self) -> Self:
         return self

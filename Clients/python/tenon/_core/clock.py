@@ -11,7 +11,7 @@ import uuid
 from http import HTTPStatus
 from typing import NamedTuple
 
-from ._values import Json
+from .._values import Json
 
 # The header Tenon-Time omits the fraction of its second, and can be 0.2 s old.
 _HEADER_LAG_SECONDS_MAX = 1.2

@@ -1,0 +1,1 @@
+"""The driver for asyncio: each call awaits a coroutine of the core."""

@@ -1,0 +1,124 @@
+"""The transactions, locks and watches of the asyncio client."""
+
+import asyncio
+import contextlib
+import inspect
+from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable
+from types import TracebackType
+from typing import Any, Generic, Self, TypeVar
+
+from .._bases import BaseLock, BaseTransaction, BaseWatch
+from .._changes import Event
+from .._core.run import Run
+from .._core.watch import Follower
+from .._values import ALL, Data, Item, Range
+
+Result = TypeVar("Result")
+Scope = TypeVar("Scope", bound=contextlib.AbstractAsyncContextManager[Any, None])
+
+
+class AsyncTransaction(BaseTransaction):
+    """Like `Transaction`. Reads are awaited, and can overlap. Writes are kept for the commit, so they need no await."""
+
+    async def get(self, key: Data) -> Item | None:
+        """Reads a key. Returns None if the key has no value."""
+        (item,) = await self._run.get_many([key])
+        return item
+
+    async def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
+        """Reads several keys with one request."""
+        return await self._run.get_many(keys)
+
+    async def scan(self, keys: Range = ALL, *, limit: int | None = None, reverse: bool = False) -> list[Item]:
+        """Reads a range in order, like `Transaction.scan`."""
+        return await self._run.scan(keys, limit, reverse)
+
+
+def for_core(work: Callable[[AsyncTransaction], Awaitable[Result]]) -> Callable[[Run], Awaitable[Result]]:
+    """Returns an application's function in the form that the core calls."""
+
+    async def call(run: Run) -> Result:
+        running = work(AsyncTransaction(run))
+        # A plain function would take the coroutine of a read for its result.
+        if not inspect.isawaitable(running):
+            raise TypeError("the function of an AsyncClient's transaction must be async")
+        return await running
+
+    return call
+
+
+class AsyncLock(BaseLock):
+    """Like `Lock`. A task renews it, so a program that blocks its event loop for a lease loses it."""
+
+    async def release(self) -> None:
+        """Releases the lock. Raises `LockLost` if it was not renewed in time, and `Denied` if it may stay."""
+        await self._holding.release()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        await self._holding.end_block(has_failed=kind is not None)
+
+
+class AsyncWatch(BaseWatch):
+    """Like `Watch`, for `async for`. After a cancelled `anext`, the next one continues without a gap."""
+
+    def __init__(self, follower: Follower) -> None:
+        super().__init__(follower)
+        self._mutex = asyncio.Lock()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> Event:
+        self._follower.require_own_process()
+        async with self._mutex:
+            event = await self._follower.next()
+        if event is None:
+            raise StopAsyncIteration
+        return event
+
+    async def close(self) -> None:
+        """Ends the watch, also while another task waits for an event."""
+        self._follower.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+
+class Opening(Generic[Scope]):
+    """A lock or a watch that `await` opens. `async with` opens it, and ends it after the block."""
+
+    def __init__(self, start: Callable[[], Awaitable[Scope]]) -> None:
+        self._start = start
+        self._is_entered = False
+        self._scope: Scope | None = None
+
+    def __await__(self) -> Generator[Any, None, Scope]:
+        return self._start().__await__()
+
+    async def __aenter__(self) -> Scope:
+        if self._is_entered:
+            raise RuntimeError("each `async with` needs its own call of `lock` or `watch`")
+        self._is_entered = True
+        self._scope = await self._start()
+        return self._scope
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        assert self._scope is not None
+        await self._scope.__aexit__(kind, error, traceback)
+
+
+class OpeningWatch(Opening[AsyncWatch]):
+    """A watch that `async for` opens, too."""
+
+    async def __aiter__(self) -> AsyncIterator[Event]:
+        async with await self as watch:
+            async for event in watch:
+                yield event

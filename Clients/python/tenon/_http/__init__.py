@@ -1,0 +1,1 @@
+"""The transport over HTTP/1.1, for both drivers. `HttpLink` is its only entrance."""
