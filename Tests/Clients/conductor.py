@@ -23,7 +23,9 @@ from commands import PATIENCE, Failure, eventually, run
 from proxy import Losses, Proxy
 
 HERE = Path(__file__).resolve().parent
-SOURCES = {"Python": ROOT / "Clients/python", "Java": ROOT / "Clients/java"}
+# The blocking client of Python, and its client for asyncio.
+PYTHONS = "Python", "asyncio"
+SOURCES = dict.fromkeys(PYTHONS, ROOT / "Clients/python") | {"Java": ROOT / "Clients/java"}
 # Keys such as a, m and z, and the accounts of the bank, lie in different tablets.
 BORDERS = "bank/3", "bank/6", "card/5", "list/c", "n"
 
@@ -215,8 +217,9 @@ def started(name: str, source: Path | None = None, **environment: str) -> contex
         command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", compiled(source or SOURCES[name]), "tenon.Driver"]
         if hosts := environment.get("HOSTS_FILE"):
             command[1:1] = f"-Djdk.net.hosts.file={hosts}", "-Dsun.net.inetaddr.ttl=0"
-    elif name == "Python":
-        command, environment["PYTHONPATH"] = [sys.executable, HERE / "driver.py"], str(source or SOURCES[name])
+    elif name in PYTHONS:
+        command = [sys.executable, HERE / "driver.py", name]
+        environment["PYTHONPATH"] = str(source or SOURCES[name])
     else:
         command = [os.environ["TENON_DRIVER_BINARY"]]
     return contextlib.closing(Driver(name, command, **environment))

@@ -1,6 +1,10 @@
-"""Runs the commands of conductor.py with the Python library. scenarios.txt describes them."""
+"""Runs the commands of conductor.py with the Python library. scenarios.txt describes them.
+
+usage: driver.py Python | asyncio
+"""
 
 import base64
+import collections
 import concurrent.futures
 import json
 import os
@@ -11,10 +15,12 @@ import threading
 import time
 import uuid
 
+import bridge
 import hosts
 import tenon
 
 client = None
+USES_ASYNCIO = sys.argv[1] == "asyncio"
 
 
 class Thrown(Exception):
@@ -135,7 +141,7 @@ def run(keys, command, lock=None, watch=None):
         threading.Timer(command["closeClientAfterMs"] / 1000, client.close).start()
     match command["op"]:
         case "threads":
-            return [thread.name for thread in threading.enumerate() if thread.name.startswith("tenon-")]
+            return workers()
         case "version":
             return (item := keys.get(key)) and str(item.version)
         case "page":
@@ -191,6 +197,13 @@ def run(keys, command, lock=None, watch=None):
     return "closed"
 
 
+def workers():
+    """Returns the names of the library's threads or tasks. A task and its thread count once."""
+    threads = collections.Counter(thread.name for thread in threading.enumerate())
+    tasks = collections.Counter(bridge.tasks() if USES_ASYNCIO else [])
+    return [name for name in (threads | tasks).elements() if name.startswith("tenon-")]
+
+
 def transfers(keys, command, worker):
     """Returns the number of transfers that have moved money."""
 
@@ -222,13 +235,16 @@ def transfers(keys, command, worker):
 def session(connect):
     global client
     settings = {name: connect.get(name) for name in ("token", "ca", "certificate")}
-    with tenon.Client(connect["endpoints"], timeout=connect["timeoutMs"] / 1000, **settings) as client:
+    new_client = bridge.connect if USES_ASYNCIO else tenon.Client
+    with new_client(connect["endpoints"], timeout=connect["timeoutMs"] / 1000, **settings) as client:
         return serve("open", lambda command: run(client.keyspace("default"), command))
 
 
 if __name__ == "__main__":
     if "HOSTS_FILE" in os.environ:
         hosts.install()
+    if USES_ASYNCIO:
+        bridge.start()
     following = json.loads(sys.stdin.readline())
     while following:
         following = session(following)

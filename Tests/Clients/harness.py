@@ -37,7 +37,7 @@ def shared_node() -> HTTPCluster:
 
 
 class LibraryTest(ClusterTest):
-    """Tests that run the same checks with Python and Java."""
+    """Tests that run the same checks with both clients of Python, and with Java."""
 
     def drivers(self, **environment: str) -> list[Driver]:
         return [self.enterContext(started(name, **environment)) for name in SOURCES]

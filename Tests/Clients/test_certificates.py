@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 
 from commands import eventually
-from conductor import Driver
+from conductor import PYTHONS, Driver
 from harness import OneNodeTest
 from proxy import Proxy
 
@@ -33,7 +33,7 @@ class Certificates(OneNodeTest):
     def test_a_refused_certificate_is_denied_without_doubt(self) -> None:
         def check(driver: Driver) -> None:
             # Java presents no certificate of an authority that the node does not list.
-            node = [self.cluster.origins["n1"].replace("http:", "https:")] if driver.name == "Python" else []
+            node = [self.cluster.origins["n1"].replace("http:", "https:")] if driver.name in PYTHONS else []
             for url in self.demanding().url, *node:
                 self.connect(driver, url, self.valid, self.foreign)
                 # The server closes the connection while a large request is still under way.

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 
 from commands import eventually
-from conductor import Driver, started
+from conductor import PYTHONS, Driver, started
 from harness import OneNodeTest, refusal, reply
 
 # A node refuses a key that is older than 600 s, or more than 1 s ahead.
@@ -37,19 +37,21 @@ class Clocks(OneNodeTest):
         (library,) = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
         file, offsets = self.folder() / "offset", []
         # With libfaketime, Python either cannot sleep or never ends a timed wait. So its driver moves the clock itself.
-        python = self.enterContext(started("Python"))
-        python.connect(self.cluster)
+        pythons = [self.enterContext(started(name)) for name in PYTHONS]
+        for python in pythons:
+            python.connect(self.cluster)
 
         def jump(seconds: int) -> None:
             offsets.append(seconds)
             file.with_suffix(".new").write_text(f"{sum(offsets):+}s")
             file.with_suffix(".new").replace(file)
-            self.assertEqual(python.ask("jump", ms=seconds * 1000), "closed")
+            for python in pythons:
+                self.assertEqual(python.ask("jump", ms=seconds * 1000), "closed")
 
         jump(lead)
         clock = {"FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
         java = self.enterContext(started("Java", LD_PRELOAD=library, FAKETIME_TIMESTAMP_FILE=str(file), **clock))
-        return [python, java], jump
+        return [*pythons, java], jump
 
     def assert_writes(self, driver: Driver, rewrite: Callable[[bytes], bytes], refusals_max: int = 0) -> None:
         """Writes with a new client, through a proxy that rewrites the answers."""

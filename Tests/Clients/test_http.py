@@ -20,7 +20,7 @@ class HTTP(DriverTest, LibraryTest):
         drivers = self.drivers()
         for driver in drivers:
             driver.connect(self.cluster)
-        for driver, other in drivers, drivers[::-1]:
+        for driver, other in zip(drivers, drivers[1:] + drivers[:1], strict=True):
             with self.subTest(driver.name):
                 Performance(self.cluster, driver, other).play(Scenario("", [], list(map(str.strip, lines.strip().splitlines()))))
 

@@ -70,5 +70,8 @@ class Recovery(unittest.TestCase):
     def test_python(self) -> None:
         self.play("Python", other="Java")
 
+    def test_asyncio(self) -> None:
+        self.play("asyncio", other="Python")
+
     def test_java(self) -> None:
         self.play("Java", other="Swift")

@@ -9,7 +9,7 @@ from pathlib import Path
 from commands import eventually
 from conductor import SOURCES, DriverTest, Mismatch, Performance, scenarios
 
-LIBRARIES = "Swift", "Python", "Java"
+LIBRARIES = "Swift", "Python", "asyncio", "Java"
 LOSE_ONE_IN = {"reliable": None, "lossy": 3, "silent": 1}
 
 
@@ -42,6 +42,9 @@ class Scenarios(DriverTest):
 
     def test_python(self) -> None:
         self.play_all("Python", other="Java")
+
+    def test_asyncio(self) -> None:
+        self.play_all("asyncio", other="Python")
 
     def test_java(self) -> None:
         self.play_all("Java", other="Swift")
