@@ -31,6 +31,8 @@ from ._errors import (
     TooLarge,
     Unavailable,
 )
+from ._json.reader import from_json
+from ._json.writer import to_json
 from ._tuples import Part, Stamp, pack, unpack
 from ._values import Condition, Data, Item, Page, Range
 
@@ -40,5 +42,5 @@ __all__ = [
     "DeleteRange", "Denied", "DiskFull", "Event", "HistoryGone", "Invalid", "Item", "KeyReused",
     "Keyspace", "Lock", "LockLost", "MalformedValue", "Outcome", "Overloaded", "Page", "Part",
     "Put", "QuotaExceeded", "Range", "SessionExpired", "Snapshot", "Stamp", "TenonError",
-    "TooLarge", "Transaction", "Unavailable", "Watch", "pack", "unpack",
+    "TooLarge", "Transaction", "Unavailable", "Watch", "from_json", "pack", "to_json", "unpack",
 ]  # fmt: skip

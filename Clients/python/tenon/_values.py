@@ -4,14 +4,16 @@ import base64
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any, Self, TypeAlias
+from typing import Any, Self, TypeAlias, TypeVar, overload
 
 from ._errors import KINDS, ConditionFailed, Outcome, TenonError
+from ._json.reader import from_json
 from ._tuples import Part, pack
 
 Data: TypeAlias = str | bytes | tuple[Part, ...]
 """A key or a value. Text is stored as UTF-8, and a tuple as the bytes of `pack`."""
 Json: TypeAlias = dict[str, Any]
+Value = TypeVar("Value")
 
 INT_MIN, INT_MAX = -(1 << 63), (1 << 63) - 1
 
@@ -63,6 +65,14 @@ class Item:
     def text(self) -> str:
         """The value, decoded from UTF-8."""
         return self.value.decode()
+
+    @overload
+    def decoded(self, kind: type[Value]) -> Value: ...
+    @overload
+    def decoded(self, kind: object) -> Any: ...
+    def decoded(self, kind: object) -> Any:
+        """Returns the value, read from JSON as by `from_json`."""
+        return from_json(self.value, kind)
 
 
 @dataclass(frozen=True)

@@ -122,9 +122,10 @@ class AsyncKeyspace(AsyncReader):
         work: Callable[[AsyncTransaction], Awaitable[object]],
         *,
         expires_in: float | None = None,
+        returns: object = None,
     ) -> Any:
         """Runs a transaction once for a business key, like `Keyspace.once`. A cancelled call can be repeated."""
-        return await once.once(self._calls, key, request, for_core(work), expires_in)
+        return await once.once(self._calls, key, request, for_core(work), expires_in, returns)
 
     async def snapshot(self, *ranges: Range) -> AsyncSnapshot:
         """Returns a snapshot with all acknowledged writes to the ranges, by default to all keys."""

@@ -108,17 +108,25 @@ class Keyspace(Reader):
         return finish(closures.transact(self._calls, for_core(work)))
 
     def once(
-        self, key: Data, request: object, work: Callable[[Transaction], object], *, expires_in: float | None = None
+        self,
+        key: Data,
+        request: object,
+        work: Callable[[Transaction], object],
+        *,
+        expires_in: float | None = None,
+        returns: object = None,
     ) -> Any:
         """Runs a transaction, unless one was committed under the business key `key`.
 
-        The key stores a digest of `request` and the result of `work`. Both must be JSON values,
-        and `request` without floats. So any process can repeat the call after any error, and gets
-        the first result. Another request raises `KeyReused`.
+        The key stores a digest of `request` and the result of `work`. So any process can repeat the call
+        after any error, and gets the first result. Another request raises `KeyReused`.
+
+        The request is a value of `to_json` without floats. `returns` names the type of the result, as in
+        `from_json`. Without it, the result consists of dicts, lists, str, int, float, bool and None.
 
         The key is deleted after `expires_in`, or else after a hundred years. No default TTL shortens this.
         """
-        return finish(once.once(self._calls, key, request, for_core(work), expires_in))
+        return finish(once.once(self._calls, key, request, for_core(work), expires_in, returns))
 
     def snapshot(self, *ranges: Range) -> Snapshot:
         """Returns a snapshot with all acknowledged writes to the ranges, by default to all keys."""

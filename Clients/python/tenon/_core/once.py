@@ -4,9 +4,11 @@ import base64
 import hashlib
 import json
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import Any, NoReturn
 
 from .._errors import KeyReused, MalformedValue
+from .._json.reader import converted, parsed
+from .._json.writer import request_json, to_json
 from .._values import Data, to_bytes
 from .calls import Calls
 from .closures import transact
@@ -17,33 +19,58 @@ _RECEIPT_SECONDS = 36_525 * 86_400
 
 
 async def once(
-    calls: Calls, key: Data, request: object, work: Callable[[Run], Awaitable[object]], expires_in: float | None
+    calls: Calls,
+    key: Data,
+    request: object,
+    work: Callable[[Run], Awaitable[object]],
+    expires_in: float | None,
+    returns: object,
 ) -> Any:
-    """Runs `work` and stores a receipt, unless `key` has a receipt. Returns the result in the receipt."""
-    # The digest is that of Swift's JSONEncoder, which escapes slashes and spells floats otherwise.
-    text = json.dumps(request, sort_keys=True, ensure_ascii=False, separators=(",", ":"))
-    json.loads(text, parse_float=_refuse_float, parse_constant=_refuse_float)
-    digest = base64.b64encode(hashlib.sha256(text.replace("/", "\\/").encode()).digest()).decode()
+    """Runs `work` and stores a receipt, unless `key` has a receipt. Returns the result in the receipt.
+
+    The first call also reads its result from the receipt, so it returns the same as each repetition.
+    """
+    digest = _digest(request_json(request))
 
     async def run_once(run: Run) -> Any:
         (stored,) = await run.get_many([key])
         if stored:
             receipt = stored.value
         else:
-            result = await work(run)
-            receipt = json.dumps({"request": digest, "result": result}, allow_nan=False, ensure_ascii=False).encode()
+            fields = {"request": digest, "result": await work(run)}
+            receipt = _plain_json(fields) if returns is None else to_json(fields)
             run.put(key, receipt, _RECEIPT_SECONDS if expires_in is None else expires_in)
         try:
-            fields = json.loads(receipt)
-            first, result = fields["request"], fields["result"]
-        except (ValueError, TypeError, KeyError):
+            fields = json.loads(receipt) if returns is None else parsed(receipt)
+            first = fields["request"]
+        except (ValueError, TypeError, KeyError, MalformedValue):
             raise MalformedValue(f"the value of {key!r} is no receipt") from None
-        if first != digest:
+        if first != digest and not _is_older_digest(first, request):
             raise KeyReused(f"another request has run under the key {key!r}", failed_key=to_bytes(key))
-        return result
+        if "result" not in fields:
+            raise MalformedValue(f"the receipt of {key!r} has no result")
+        return fields["result"] if returns is None else converted(fields["result"], returns)
 
     return await transact(calls, run_once)
 
 
-def _refuse_float(text: str) -> None:
-    raise TypeError(f"the request contains the float {text}: give an integer or a string")
+def _digest(text: bytes) -> str:
+    return base64.b64encode(hashlib.sha256(text).digest()).decode()
+
+
+def _is_older_digest(digest: object, request: object) -> bool:
+    """Earlier releases sort the integer keys of a dict by their values, and not by their text."""
+    try:
+        text = json.dumps(request, sort_keys=True, ensure_ascii=False, separators=(",", ":"))
+    except TypeError:
+        return False
+    return digest == _digest(text.replace("/", "\\/").encode())
+
+
+def _plain_json(fields: dict[str, object]) -> bytes:
+    """Takes only the types that come back without a type: a Decimal would come back as a float."""
+    return json.dumps(fields, allow_nan=False, ensure_ascii=False, default=_refuse).encode()
+
+
+def _refuse(value: object) -> NoReturn:
+    raise TypeError(f"the result contains a {type(value).__name__}: name the type of the result with `returns`")

@@ -1,0 +1,99 @@
+"""Writes values as Swift's JSONEncoder does with sorted keys.
+
+Stored receipts contain the digests of requests. So the text of a request must never change.
+"""
+
+import base64
+import dataclasses
+import enum
+import json
+from datetime import datetime
+from decimal import Decimal
+from typing import Any
+from uuid import UUID
+
+from .scalars import decimal_text, instant_text
+
+# Each level takes three of Python's 1,000 frames.
+_DEPTH_MAX = 200
+_plain = json.JSONEncoder(ensure_ascii=False, allow_nan=False).encode
+
+
+def to_json(value: object) -> bytes:
+    """Returns the JSON of a value, for any call that takes a value.
+
+    A value consists of dataclasses, dicts, lists, tuples, str, int, float, bool, None, Decimal, enums, UUID,
+    datetime and bytes. A decimal keeps its digits. A datetime is rounded to milliseconds.
+    """
+    return _Writer(is_request=False).text(value, depth=0).encode()
+
+
+def request_json(request: object) -> bytes:
+    """Returns the form of a request that is the same in all libraries."""
+    return _Writer(is_request=True).text(request, depth=0).encode()
+
+
+@dataclasses.dataclass(frozen=True)
+class _Writer:
+    is_request: bool
+
+    def text(self, value: object, depth: int) -> str:
+        if depth > _DEPTH_MAX:
+            raise ValueError(f"the value is more than {_DEPTH_MAX} levels deep: check whether it contains itself")
+        match value:
+            case enum.Enum():
+                return self.text(value.value, depth + 1)
+            case list() | tuple():
+                return f"[{','.join([self.text(item, depth + 1) for item in value])}]"
+            case dict():
+                return self._object(_named(value), depth)
+        if dataclasses.is_dataclass(value) and not isinstance(value, type):
+            fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+            # Swift omits nil, so a new optional field changes no earlier request.
+            # A stored value keeps None, because a reader would replace a missing field with its default.
+            if self.is_request:
+                fields = {name: part for name, part in fields.items() if part is not None}
+            return self._object(fields, depth)
+        return self._scalar(value)
+
+    def _object(self, members: dict[str, object], depth: int) -> str:
+        parts = [f"{_quoted(name)}:{self.text(members[name], depth + 1)}" for name in sorted(members)]
+        return f"{{{','.join(parts)}}}"
+
+    def _scalar(self, value: object) -> str:
+        match value:
+            case str():
+                return _quoted(value)
+            case float() if self.is_request:
+                raise TypeError(f"the request contains the float {value}: give a Decimal, an integer or a string")
+            case None | int() | float():
+                return _plain(value)
+            case Decimal():
+                # Swift's Decimal has no scale, so 30.50 and 30.5 must be the same request.
+                return decimal_text(value, keeps_scale=not self.is_request)
+            case UUID():
+                return _quoted(str(value).upper())
+            case datetime():
+                return _quoted(instant_text(value))
+            case bytes():
+                return _quoted(base64.b64encode(value).decode())
+        raise TypeError(f"a {type(value).__name__} has no JSON: use a dataclass, a dict, a list or a string")
+
+
+def _quoted(text: str) -> str:
+    return _plain(text).replace("/", "\\/")
+
+
+def _named(members: dict[Any, object]) -> dict[str, object]:
+    named = {_name(key): value for key, value in members.items()}
+    if len(named) != len(members):
+        raise TypeError("two keys of a dict have the same text")
+    return named
+
+
+def _name(key: object) -> str:
+    if isinstance(key, str):
+        return key
+    if key is None or isinstance(key, int | float):
+        return _plain(key)
+    raise TypeError(f"a {type(key).__name__} cannot be a key in JSON: use a string")
