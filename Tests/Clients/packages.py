@@ -9,6 +9,9 @@ from pathlib import Path
 
 from cluster import ROOT, TENON, ClusterTest
 from commands import run
+from conductor import HERE
+
+PYTEST = "pytest==9.0.3"
 
 
 class Packages(ClusterTest):
@@ -21,8 +24,9 @@ class Packages(ClusterTest):
     def follow(self, page: str, file: str, *command: object) -> None:
         """Runs the program of a page with the addresses of this cluster, and compares its output."""
         text = (ROOT / f"Docs/Guides/{page}.md").read_text()
-        program = re.search(rf"(?s)```{page.lower()}\n(.*?)```", text)[1]
-        output = re.search(rf"(?s)\$ [^\n]* {re.escape(file)}\n(.*?)```", text)[1]
+        session = re.search(rf"(?s)\$ [^\n]* {re.escape(file)}\n(.*?)```", text)
+        output = session[1]
+        program = re.findall(rf"(?s)```{page.lower()}\n(.*?)```", text[: session.start()])[-1]
         for number, origin in enumerate(self.cluster.origins.values(), 1):
             program = program.replace(f"http://127.0.0.1:760{number}", origin)
         (self.folder / file).write_text(program)
@@ -42,7 +46,20 @@ class Packages(ClusterTest):
             (licence,) = (name for name in archive.namelist() if name.endswith("/LICENSE"))
             self.assertEqual(archive.read(licence), (ROOT / "LICENSE").read_bytes())
         self.pip("install", "--no-index", wheel)
-        self.follow("Python", "transfer.py", self.folder / "venv/bin/python")
+        for file in "transfer.py", "top_up.py":
+            self.follow("Python", file, self.folder / "venv/bin/python")
+
+    def test_pytest_finds_the_fixtures_and_ends_their_cluster(self) -> None:
+        self.pip("install", ROOT / "Clients/python", PYTEST)
+        guide = (ROOT / "Docs/Guides/Python.md").read_text()
+        (self.folder / "test_guide.py").write_text(re.search(r"(?s)```python\n(import pytest.*?)```", guide)[1])
+        (self.folder / "test_uses.py").write_text((HERE / "fixture_uses.py").read_text())
+        (temporary := self.folder / "tmp").mkdir()
+        (self.folder / "venv/bin/tenon").symlink_to(TENON)
+        environment = {"PATH": f"{self.folder}/venv/bin:{os.environ['PATH']}", "TMPDIR": str(temporary)}
+        options = "-W", "error", "-o", "tenon_nodes=3", "test_guide.py", "test_uses.py"
+        self.assertIn("4 passed", run("pytest", *options, cwd=self.folder, env=environment).stdout)
+        self.assertEqual(list(temporary.iterdir()), [])
 
     def test_pip_installs_from_a_git_url(self) -> None:
         self.pip("install", f"git+{ROOT.as_uri()}#subdirectory=Clients/python")
