@@ -69,6 +69,13 @@ class Java(OneNodeTest):
     def test_the_extension_stops_its_nodes_at_an_exit(self) -> None:
         self.junit("ExtensionUses$Exit", status=7)
 
+    def test_the_extension_stops_its_nodes_at_a_signal_during_their_start(self) -> None:
+        program = self.folder() / "tenon"
+        signal_at_first_file = "while [ ! -d .tenon ]; do kill -0 $PPID || exit; sleep 0.001; done; kill $PPID"
+        program.write_text(f'#!/bin/sh\n[ "$2" != start ] || ({signal_at_first_file}) &\nexec "{TENON}" "$@"\n')
+        program.chmod(0o755)
+        self.junit("ExtensionUses$ThreeNodes", f"-Dtenon.binary={program}", status=128 + signal.SIGTERM)
+
     def test_the_extension_names_the_remedy_for_a_missing_program(self) -> None:
         report = self.junit("ExtensionUses$Exit", f"-Dtenon.binary={self.folder() / 'absent'}", status=1)
         self.assertIn("absent: install Tenon, or name its program in TENON_BINARY", report)

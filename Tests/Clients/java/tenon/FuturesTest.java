@@ -123,6 +123,23 @@ final class FuturesTest extends SharedNode {
     assertFalse(held.isHeld());
   }
 
+  @Test void aCancelledConsumerReleasesItsLock() {
+    Bytes guard = key.followedBy(0);
+    var holding = new CompletableFuture<Void>();
+    var end = async.follow(keys.watch(Range.only(key)), event -> {
+      Lock lock = keys.lock(guard, FOREVER, Duration.ZERO);
+      try (lock) {
+        holding.complete(null);
+        assertThrows(InterruptedException.class, gate::await);
+      }
+    });
+    keys.put(key, ONE);
+    holding.join();
+    end.cancel(true);
+    await(() -> !isIn("tenon-wait", Task.class));
+    assertEquals(Optional.empty(), keys.get(guard));
+  }
+
   @Test void aFollowedWatchNeedsNoThreadOfTheCallsAndEndsWithItsFuture() throws InterruptedException {
     Watch watch = async.watch(Range.only(key)).join();
     occupyAllThreads();
@@ -143,6 +160,7 @@ final class FuturesTest extends SharedNode {
 
   @Test void closeEndsAllFuturesAndThreads() {
     var followed = async.follow(keys.watch(Range.only(key)), event -> {});
+    await(() -> isIn("tenon-wait", Watch.class));
     var running = occupyAllThreads();
     var queued = async.put(key, ONE);
     client.close();

@@ -27,6 +27,14 @@ final class JsonTest {
 
   private record Maps(Map<UUID, Long> ids, Map<Side, Box<Leg>> sides) {}
 
+  private sealed interface Move {}
+
+  private record Deposit(long amount) implements Move {}
+
+  private record Moves(Move first, Map<String, List<? extends Move[]>> others) {}
+
+  private record Keys(Map<BigInteger, Long> numbers, Map<Bytes, Long> bytes) {}
+
   private record Positive(long amount) {
     Positive {
       if (amount <= 0) throw new IllegalArgumentException("not positive");
@@ -47,6 +55,26 @@ final class JsonTest {
     String leg = "{'amount':0.10,'side':'DEBIT'}";
     assertRoundTrip(new Maps(Map.of(ID, 1L), Map.of(Side.DEBIT, new Box<>(LEG, List.of(LEG)))),
         "{'ids':{'" + ID + "':1},'sides':{'debit':{'content':" + leg + ",'more':[" + leg + "]}}}");
+  }
+
+  @Test void keysThatWouldComeBackAsOtherKeysAreRefused() {
+    var keys = new Keys(Map.of(BigInteger.TEN.pow(19), 1L), Map.of(Bytes.of("é"), 2L));
+    assertRoundTrip(keys, "{'bytes':{'é':2},'numbers':{'10000000000000000000':1}}");
+    assertUnwritable(Map.of(Tuple.pack(200), 1), "Box.content has a key whose bytes are not UTF-8");
+    assertUnwritable(Map.of(new byte[1], 1), "Box.content has an array as a key");
+    assertUnwritable(Map.of(1, 1, "1", 2), "Box.content[1] appears twice");
+    assertFails(Kind.MALFORMED_VALUE, () -> json("{'numbers':{'1':1,'01':2}}").decoded(Keys.class));
+    assertFails(Kind.MALFORMED_VALUE, () -> json("{'bytes':{'\\ud800':1}}").decoded(Keys.class));
+    // The release e6b3e8e8 has stored the digests of such requests.
+    assertEquals(json("{'1':1,'1':1}"), JsonWriter.request(Map.of(1, 1, "1", 1)));
+  }
+
+  @Test void aFieldWhoseClassWouldBeLostIsRefused() {
+    var single = new Moves(new Deposit(5), null);
+    assertUnwritable(single, "Box.content.first has the interface Move in its type");
+    assertUnwritable(new Moves(null, Map.of()), "Box.content.others has the interface Move in its type");
+    assertThrows(IllegalArgumentException.class, () -> JsonWriter.request(single));
+    assertRoundTrip(new Deposit(5), "{'amount':5}");
   }
 
   @Test void numbersAndBytesStayExact() {
@@ -87,6 +115,7 @@ final class JsonTest {
     assertUnreadable("{'id':'1-2-3-4-5'}", "Payment.id is a text that does not fit the type UUID");
     assertUnreadable("{'at':'noon'}", "Payment.at is a text that does not fit");
     assertUnreadable("{'at':1e30}", "Payment.at is a number that does not fit");
+    assertUnreadable("{'at':1799433600000}", "Payment.at is a number that does not fit");
     assertUnreadable("{'tries':1.5}", "Payment.tries is a number that does not fit the type int");
     assertUnreadable("{'tries':2147483648}", "Payment.tries is a number that does not fit");
     assertUnreadable("{}", "Payment.tries is missing");

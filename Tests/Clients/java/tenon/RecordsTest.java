@@ -49,6 +49,12 @@ final class RecordsTest extends SharedNode {
     assertEquals(Optional.empty(), keys.get(key));
   }
 
+  /** Swift stores an empty object for a closure without a result. */
+  @Test void aCallWithoutAResultRepeatsThatOfSwift() {
+    keys.once(key, 1, null, tx -> Map.of());
+    assertNull(keys.once(key, 1, null, Void.class, tx -> fail()));
+  }
+
   /** The library of the release e6b3e8e8 has written this receipt. */
   @Test void aReceiptOfTheFirstReleaseMatches() {
     String digest = "EvgGOxYgAlU3G6XuqbODHdVTXe3uf2iAy9ZJ1+mIDU8=";

@@ -22,6 +22,19 @@ final class Cancellation {
     return Thread.currentThread().isInterrupted() || own != null && own.isRequested;
   }
 
+  /** Runs a clean-up that an earlier interrupt or cancellation must not prevent. Both apply again afterwards. */
+  static void shield(Runnable cleanUp) {
+    Cancellation own = CURRENT.get();
+    CURRENT.remove();
+    boolean wasInterrupted = Thread.interrupted();
+    try {
+      cleanUp.run();
+    } finally {
+      if (own != null) CURRENT.set(own);
+      if (wasInterrupted) Thread.currentThread().interrupt();
+    }
+  }
+
   /** Lets a cancellation of this thread's call close the connection, until {@link #takeBack}. */
   static void lend(Connection connection) {
     Cancellation own = CURRENT.get();

@@ -27,9 +27,14 @@ final class Instants {
 
   static Instant parsed(String text) { return OffsetDateTime.parse(text).toInstant(); }
 
-  /** Returns the nearest microsecond, because the further digits of Swift's Double are noise. */
+  /**
+   * Returns the nearest microsecond, because the further digits of Swift's Double are noise. Refuses the years after
+   * 9999, because such a number is probably another program's milliseconds since 1970.
+   */
   static Instant afterSwiftEpoch(BigDecimal seconds) {
     long micros = seconds.movePointRight(6).setScale(0, RoundingMode.HALF_UP).longValueExact();
-    return SWIFT_EPOCH.plus(micros, ChronoUnit.MICROS);
+    Instant instant = SWIFT_EPOCH.plus(micros, ChronoUnit.MICROS);
+    if (instant.isAfter(LAST)) throw new DateTimeException("the instant is after the year 9999");
+    return instant;
   }
 }

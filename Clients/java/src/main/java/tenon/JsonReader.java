@@ -14,7 +14,7 @@ import tenon.TenonException.Kind;
 final class JsonReader {
   /** {@link UUID#fromString} also takes shortened groups. */
   private static final Pattern ID = Pattern.compile("\\p{XDigit}{8}(-\\p{XDigit}{4}){3}-\\p{XDigit}{12}");
-  private static final Pattern INTEGER = Pattern.compile("-?\\d{1,19}");
+  private static final Pattern INTEGER = Pattern.compile("-?\\d{1," + JsonParser.DIGITS_MAX + "}");
   private static final Map<Class<?>, Function<BigDecimal, Object>> FROM_NUMBER = Map.of(
       BigDecimal.class, number -> number,
       BigInteger.class, BigDecimal::toBigIntegerExact,
@@ -46,6 +46,7 @@ final class JsonReader {
 
   private static Object convert(Object json, Target target) throws Mismatch {
     Class<?> type = target.boxed();
+    if (type == Void.class) return null; // Swift stores an empty object for a closure without a result.
     if (type == Optional.class) return Optional.ofNullable(convert(json, target.argument(0)));
     if (json == null && target.type().isPrimitive()) {
       throw new Mismatch("is missing or null, which the type " + target.type() + " cannot express");
@@ -101,7 +102,9 @@ final class JsonReader {
     Map<Object, Object> map = new LinkedHashMap<>();
     for (Map.Entry<?, ?> member : members.entrySet()) {
       try {
-        map.put(key((String) member.getKey(), target.argument(0)), convert(member.getValue(), target.argument(1)));
+        Object key = key((String) member.getKey(), target.argument(0));
+        if (map.containsKey(key)) throw new Mismatch("has the same key as an earlier member");
+        map.put(key, convert(member.getValue(), target.argument(1)));
       } catch (Mismatch mismatch) {
         throw mismatch.inElement(member.getKey());
       }
@@ -112,7 +115,7 @@ final class JsonReader {
   /** The name of a member is the {@code toString} of its key. */
   private static Object key(String name, Target target) throws Mismatch {
     if (target.type().isEnum()) return constant(name, target.type(), Enum::toString);
-    if (target.type() == Bytes.class) return Bytes.of(name);
+    if (target.type() == Bytes.class) return scalar(name, Bytes::of, target);
     boolean isInteger = Number.class.isAssignableFrom(target.type()) && INTEGER.matcher(name).matches();
     return convert(isInteger ? new BigDecimal(name) : name, target);
   }

@@ -120,6 +120,7 @@ final class JsonWriter {
       try {
         Object value = field.valueIn(record);
         if (value == null || Optional.empty().equals(value)) continue;
+        field.requireKnownClass();
         writeName(field.name(), start);
         write(value, depth + 1);
       } catch (Mismatch mismatch) {
@@ -137,9 +138,23 @@ final class JsonWriter {
   }
 
   /** Sorts the members by the text of their keys, so 10 precedes 9. */
-  private static List<? extends Map.Entry<?, ?>> sorted(Map<?, ?> map) throws Mismatch {
+  private List<? extends Map.Entry<?, ?>> sorted(Map<?, ?> map) throws Mismatch {
     if (map.keySet().stream().anyMatch(Objects::isNull)) throw new Mismatch("has null as a key");
+    if (!isRequest) requireFaithfulNames(map.keySet());
     return map.entrySet().stream().sorted(Comparator.comparing(each -> Bytes.of(each.getKey().toString()))).toList();
+  }
+
+  /** Refuses keys that their text would lose. Requests are exempt, because receipts have digests of such keys. */
+  private static void requireFaithfulNames(Set<?> keys) throws Mismatch {
+    Set<String> names = new HashSet<>();
+    for (Object key : keys) {
+      String name = key.toString();
+      if (key.getClass().isArray()) throw new Mismatch("has an array as a key: use a String");
+      if (key instanceof Bytes && !key.equals(Bytes.of(name))) {
+        throw new Mismatch("has a key whose bytes are not UTF-8: use a list of records");
+      }
+      if (!names.add(name)) throw new Mismatch("appears twice, because two keys have the same text").inElement(name);
+    }
   }
 
   private static List<Object> itemsOf(Object array) {

@@ -84,14 +84,12 @@ public final class Lock implements AutoCloseable {
     var lost = hasLease() ? null : new TenonException(Kind.LOCK_LOST, "the lock was not renewed in time", loss);
     isClosed = true;
     stopRenewal();
-    boolean wasInterrupted = Thread.interrupted();
+    var request = new Request("DELETE", target(calls, key, "holder=" + holder()), true, 0);
     try {
-      calls.transport().send(new Request("DELETE", target(calls, key, "holder=" + holder()), true, 0), calls.end());
+      Cancellation.shield(() -> calls.transport().send(request, calls.end()));
     } catch (TenonException error) {
       // The lock expires by itself, except under a legal hold.
       if (error.kind() == Kind.DENIED) throw error;
-    } finally {
-      if (wasInterrupted) Thread.currentThread().interrupt();
     }
     if (lost != null) throw lost.inDoubt(true);
   }

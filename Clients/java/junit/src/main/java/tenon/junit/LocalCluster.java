@@ -5,8 +5,9 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.*;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.ReadWriteLock;
+import java.util.concurrent.locks.ReentrantReadWriteLock;
 import java.util.stream.Stream;
 import tenon.Bytes;
 import tenon.Tenon;
@@ -24,7 +25,8 @@ public final class LocalCluster {
   private final Path folder;
   private final Program program;
   private final Thread stopAtExit = new Thread(this::stopNodes, "tenon-junit-exit");
-  private final AtomicBoolean isStopped = new AtomicBoolean();
+  /** Commands share this lock. The stop waits for them, because an exit can come while one of them starts nodes. */
+  private final ReadWriteLock commands = new ReentrantReadWriteLock();
   private final AtomicInteger keyspaces = new AtomicInteger();
   private List<String> endpoints;
   private String token;
@@ -41,8 +43,8 @@ public final class LocalCluster {
   /** Returns a cluster that serves. A failed start leaves no process and no file. */
   static LocalCluster start(String binary, int nodes) {
     var cluster = new LocalCluster(binary);
-    Runtime.getRuntime().addShutdownHook(cluster.stopAtExit);
     try {
+      Runtime.getRuntime().addShutdownHook(cluster.stopAtExit);
       cluster.startNodes(nodes);
       return cluster;
     } catch (RuntimeException failure) {
@@ -66,7 +68,14 @@ public final class LocalCluster {
    *
    * @throws IllegalStateException if the command fails, or takes more than two minutes
    */
-  public String run(String... words) { return program.run(List.of(words)); }
+  public String run(String... words) {
+    commands.readLock().lock();
+    try {
+      return program.run(List.of(words));
+    } finally {
+      commands.readLock().unlock();
+    }
+  }
 
   Tenon newClient() { return new Tenon(endpoints, token); }
 
@@ -93,8 +102,16 @@ public final class LocalCluster {
   }
 
   private void stopNodes() {
-    if (isStopped.getAndSet(true)) return;
-    if (Files.exists(folder.resolve(DATA))) run("cluster", "stop");
+    commands.writeLock().lock();
+    try {
+      if (Files.exists(folder.resolve(DATA))) run("cluster", "stop");
+      if (Files.exists(folder)) deleteFolder();
+    } finally {
+      commands.writeLock().unlock();
+    }
+  }
+
+  private void deleteFolder() {
     try (Stream<Path> files = Files.walk(folder)) {
       for (Path file : files.sorted(Comparator.reverseOrder()).toList()) Files.delete(file);
     } catch (IOException error) {

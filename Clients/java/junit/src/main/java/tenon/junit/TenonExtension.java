@@ -13,7 +13,7 @@ import tenon.Tenon;
  * Gives tests a real cluster, through parameters of the types {@link Keyspace}, {@link Tenon} and {@link LocalCluster}.
  *
  * <p>A test class has one cluster, which starts at its first use and ends with the class. Each test has its own client
- * and its own empty keyspace. Those of a constructor or of {@code @BeforeAll} serve the whole class.
+ * and its own empty keyspace. The parameters of a constructor or of {@code @BeforeAll} serve the whole class.
  *
  * <p>The program is that of JUnit's configuration parameter {@code tenon.binary}, or of the environment variable
  * TENON_BINARY, or else {@code tenon} in PATH.
