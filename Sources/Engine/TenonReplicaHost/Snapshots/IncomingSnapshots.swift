@@ -140,8 +140,13 @@ package final class IncomingSnapshots {
         for key in transfers.map(\.key) { continueReceiving(key, now: now) }
     }
 
-    /// Drops the transfer of a tablet whose replica is removed.
-    func abandon(_ tablet: TabletID) { transfers.removeAll { $0.key.tablet == tablet } }
+    /// Drops the transfer of a tablet whose replica is removed. The snapshot may be meant for the
+    /// replica's successor on this node, so its sender must begin again.
+    func abandon(_ tablet: TabletID) {
+        guard let key = transfer(of: tablet)?.key else { return }
+        transfers.removeAll { $0.key == key }
+        tell(key, .failed, chunk: 0)
+    }
 
     /// Lets the transfers from a node wait, because its bulk link broke (Rule C11).
     package func linkDown(_ node: NodeID) {
