@@ -159,8 +159,8 @@ let client: [Target] = [
     .target(
         name: "TenonClient",
         dependencies: [
-            "TenonSecurity", "TenonText", "TenonCore", "TenonDispatch", "TenonWire", .coreMetrics,
-            .logging, .nioCore, .nioPosix,
+            "CTenon", "TenonSecurity", "TenonText", "TenonCore", "TenonDispatch", "TenonWire",
+            .coreMetrics, .logging, .nioCore, .nioPosix,
         ] + Target.Dependency.ofTraits),
 ]
 

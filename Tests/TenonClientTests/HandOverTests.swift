@@ -33,12 +33,22 @@ struct HandOverTests {
     }
 
     @Test func `the calls of a hold share one wake-up`() async {
-        #expect(inbox.hold() && !inbox.hold())
+        inbox.hold()
         #expect(await wakeUps(calls: 20) == 0)
         #expect(inbox.release() && !inbox.release())
         #expect(takeCalls() == 20)
         #expect(!inbox.release(), "an empty inbox needs no wake-up")
         #expect(await wakeUps(calls: 1) == 1)
+    }
+
+    @Test func `a later hold keeps the calls of an earlier one`() async {
+        let first = inbox.hold()
+        #expect(await wakeUps(calls: 10) == 0)
+        let second = inbox.hold()
+        #expect(!inbox.release(first) && inbox.isHeld)
+        #expect(await wakeUps(calls: 5) == 0)
+        #expect(inbox.release(second) && !inbox.isHeld)
+        #expect(takeCalls() == 15)
     }
 
     @Test func `a full batch and a cancellation do not wait for the end of a hold`() async {

@@ -65,49 +65,77 @@ public struct TenonError: Error, Hashable, Sendable {
         case historyReplaced
     }
 
+    private struct Details: Hashable, Sendable {
+        let kind: Kind
+        let outcome: Outcome
+        let message: String
+        let current: StoredValue?
+        let at: Point?
+        let retryAfter: Duration?
+        var failedKey: Bytes?
+        var reason: Reason?
+    }
+
+    /// The details lie on the heap. Otherwise each call that can fail would need space for several
+    /// copies of them, in the memory of its task.
+    private indirect enum Box: Hashable, Sendable {
+        case of(Details)
+    }
+
+    private var box: Box
+    private var details: Details {
+        get {
+            switch box {
+            case .of(let details): details
+            }
+        }
+        set { box = .of(newValue) }
+    }
+
     /// The cause.
-    public let kind: Kind
+    public var kind: Kind { details.kind }
     /// Whether the failed write may have taken effect.
-    public let outcome: Outcome
+    public var outcome: Outcome { details.outcome }
     /// An explanation for people.
-    public let message: String
+    public var message: String { details.message }
     /// For ``Kind/conditionFailed``: the value that the key had; nil if it had none.
-    public let current: StoredValue?
+    public var current: StoredValue? { details.current }
     /// For ``Kind/conditionFailed``: the tablet, and a version that it had reached at the answer.
     /// After a retry, this version can be above the version at which the condition was checked.
-    public let at: Point?
+    public var at: Point? { details.at }
     /// For ``Kind/overloaded``: the pause before the next attempt.
-    public let retryAfter: Duration?
+    public var retryAfter: Duration? { details.retryAfter }
     /// The key whose condition, bound or unique rule has stopped a transaction's closure, or a call
     /// of ``Keyspace/apply(if:then:timeout:)``; nil for other errors.
-    public var failedKey: Bytes?
+    public var failedKey: Bytes? {
+        get { details.failedKey }
+        set { details.failedKey = newValue }
+    }
     /// The more exact cause; nil for most errors.
-    package private(set) var reason: Reason?
+    package var reason: Reason? { details.reason }
 
     /// Creates an error, for example in a test.
     public init(
         _ kind: Kind, _ outcome: Outcome, _ message: String, current: StoredValue? = nil,
         at: Point? = nil, retryAfter: Duration? = nil
     ) {
-        self.kind = kind
-        self.outcome = outcome
-        self.message = message
-        self.current = current
-        self.at = at
-        self.retryAfter = retryAfter
+        box = .of(
+            Details(
+                kind: kind, outcome: outcome, message: message, current: current, at: at,
+                retryAfter: retryAfter))
     }
 
     /// Creates the error for a write that a tablet has refused with `text`. The text of a conflict
     /// is part of the stored outcome, so nodes of all releases send the same one.
     package init(refusal text: String) {
         self.init(.invalid, .notApplied, text)
-        reason = WriteFingerprint.Conflict(rawValue: text).map(Reason.keyConflict)
+        details.reason = WriteFingerprint.Conflict(rawValue: text).map(Reason.keyConflict)
     }
 
     /// Returns this error with its ``reason``.
     package func because(_ reason: Reason?) -> TenonError {
         var error = self
-        error.reason = reason
+        error.details.reason = reason
         return error
     }
 

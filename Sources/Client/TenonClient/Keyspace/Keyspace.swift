@@ -164,16 +164,25 @@ public struct Keyspace: Sendable {
     ) async throws(TenonError) -> (Outcome, Point) {
         var context = context
         while true {
-            let answer = try await client.loop.perform(
-                Call(work: .write(operation), route: route, deadline: deadline, context: context)
-            ).get()
-            guard case .outcome(let outcome, let readPoint) = answer else {
-                throw answer.unexpectedAnswer
-            }
-            let point = Point(readPoint)
-            if try Keyspace.ends(operation, with: outcome, at: point) { return (outcome, point) }
+            let result = await client.loop.perform(
+                Call(work: .write(operation), route: route, deadline: deadline, context: context))
+            if let end = try Keyspace.end(of: operation, result) { return end }
             context = context?.next
         }
+    }
+
+    /// Returns the outcome of a write; nil if it needs another call. Inlined, the method would
+    /// enlarge the frames of waiting tasks.
+    @inline(never)
+    private static func end(of operation: Operation, _ result: CallResult)
+        throws(TenonError) -> (Outcome, Point)?
+    {
+        let answer = try result.get()
+        guard case .outcome(let outcome, let readPoint) = answer else {
+            throw answer.unexpectedAnswer
+        }
+        let point = Point(readPoint)
+        return try ends(operation, with: outcome, at: point) ? (outcome, point) : nil
     }
 
     /// Whether an outcome ends its write. If not, the client must send it again as a new write.

@@ -3,12 +3,9 @@ internal import TenonDispatch
 internal import TenonWire
 
 /// The result of a call: any answer except a refusal, or an error.
-///
-/// A `Result` would be as large as ``TenonError``, and each call moves its result about a dozen
-/// times.
 enum CallResult: Sendable {
     case success(Answer)
-    indirect case failure(TenonError)
+    case failure(TenonError)
 
     /// Converts the end of a call, so that a failure has the public error.
     init(_ end: CallEnd) {

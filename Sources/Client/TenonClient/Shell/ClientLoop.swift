@@ -111,8 +111,11 @@ final class ClientLoop: @unchecked Sendable {
         #endif
         let token = inbox.nextToken()
         let result: CallResult = await withTaskCancellationHandler {
-            await unsafe withUnsafeContinuation { continuation in
+            var resumed: Waiter?
+            defer { resumed?.prefetchCallers() }
+            return await unsafe withUnsafeContinuation { continuation in
                 let waiter = unsafe Waiter(continuation)
+                resumed = waiter
                 #if Tracing
                     submit(span.add(call()), Inbox.Ticket(token: token, waiter: waiter))
                 #else
@@ -178,8 +181,8 @@ final class ClientLoop: @unchecked Sendable {
         if inbox.cancel(token) { eventLoop.execute { self.drain() } }
     }
 
-    private func releaseInbox() {
-        if inbox.release() { eventLoop.execute { self.drain() } }
+    private func releaseInbox(_ hold: Int? = nil) {
+        if inbox.release(hold) { eventLoop.execute { self.drain() } }
     }
 
     /// Returns the node that answers at the first endpoint; nil without an open connection.
@@ -307,14 +310,17 @@ final class ClientLoop: @unchecked Sendable {
         let (bytes, fromOtherThreads) = tasks.measure(completions)
         // Release the capacity first, so that a resumed task can start its next call.
         inbox.ended(calls: completions.count, bytes: bytes)
-        let holds = fromOtherThreads >= ClientLoop.tasksOfHoldMin && !isShutDown && inbox.hold()
+        // The tasks join a hold that still lasts. So groups of calls grow together.
+        let joins = fromOtherThreads > 0 && inbox.isHeld
+        let holds = !isShutDown && (joins || fromOtherThreads >= ClientLoop.tasksOfHoldMin)
+        let hold = holds ? inbox.hold() : nil
         tasks.resume(&completions, at: now) { eventLoop.execute { self.drain() } }
-        guard holds else { return }
-        holdEnd = now + ClientLoop.holdMax
+        guard let hold else { return }
+        holdEnd = min(joins ? holdEnd : .distantFuture, now + ClientLoop.holdMax)
         outsideWork.begin()
         // The global executor starts this task after the resumed ones.
         Task.detached { [self] in
-            releaseInbox()
+            releaseInbox(hold)
             outsideWork.end()
         }
     }

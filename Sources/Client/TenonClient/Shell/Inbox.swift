@@ -11,7 +11,7 @@ internal import TenonDispatch
 final class Inbox: Sendable {
     /// The number of waiting calls that wake the event loop even during a ``hold()``. The nodes
     /// then work on these calls while the other tasks run.
-    static let heldCallsMax = 128
+    static let heldCallsMax = 256
 
     /// The waiting task of a call, and the token that cancels the call.
     struct Ticket: Sendable {
@@ -23,7 +23,7 @@ final class Inbox: Sendable {
 
     /// The calls and cancellations since the last ``take(into:)``.
     struct Batch: Sendable {
-        var calls: [Call] = []
+        var calls = CallQueue()
         /// The ticket of each call.
         var tickets: [Ticket] = []
         var cancelled: Set<UInt64> = []
@@ -32,6 +32,8 @@ final class Inbox: Sendable {
     private struct State: Sendable {
         var batch = Batch()
         var isLoopCalled = false
+        /// The number of the last hold, and whether it still lasts.
+        var lastHold = 0
         var isHeld = false
         var isClosed = false
         var callsInFlight = 0
@@ -55,7 +57,7 @@ final class Inbox: Sendable {
         /// Give the event loop a task that empties the inbox.
         case takenCallLoop
         /// Resume the waiter with this error.
-        indirect case refused(TenonError)
+        case refused(TenonError)
     }
 
     /// Returns a new token, by which a call can be cancelled.
@@ -76,7 +78,9 @@ final class Inbox: Sendable {
             else { return .refused(overloaded(state.callsInFlight, state.bytesInFlight)) }
             state.callsInFlight += 1
             state.bytesInFlight += byteCount
-            if let call = moved.take() { state.batch.calls.append(call) }
+            // A packed call is released after the lock.
+            let isPacked = state.isHeld && moved.map { state.batch.calls.pack($0) } == true
+            if !isPacked, let call = moved.take() { state.batch.calls.append(call) }
             state.batch.tickets.append(ticket)
             if state.isHeld, state.batch.calls.count < Inbox.heldCallsMax { return .taken }
             return Inbox.callLoop(&state) ? .takenCallLoop : .taken
@@ -93,14 +97,25 @@ final class Inbox: Sendable {
         }
     }
 
-    /// Lets new calls wait for ``release()``, so that they share one wake-up of the event loop.
-    /// Cancellations never wait. Returns false if the inbox is held already.
-    @discardableResult
-    func hold() -> Bool { state.withLock { !exchange(&$0.isHeld, with: true) } }
+    /// Whether new calls wait for the end of a hold.
+    var isHeld: Bool { state.withLock { $0.isHeld } }
 
-    /// Ends a hold. Returns whether the caller must let the event loop empty the inbox.
-    func release() -> Bool {
+    /// Lets new calls wait for ``release(_:)``, so that they share one wake-up of the event loop.
+    /// Cancellations never wait. Returns the number of the hold, which replaces an earlier one.
+    @discardableResult
+    func hold() -> Int {
         state.withLock { state in
+            state.isHeld = true
+            state.lastHold += 1
+            return state.lastHold
+        }
+    }
+
+    /// Ends the hold with this number, or any hold for nil. Returns whether the caller must let
+    /// the event loop empty the inbox.
+    func release(_ hold: Int? = nil) -> Bool {
+        state.withLock { state in
+            guard hold == nil || hold == state.lastHold else { return false }
             state.isHeld = false
             return !state.batch.calls.isEmpty && Inbox.callLoop(&state)
         }

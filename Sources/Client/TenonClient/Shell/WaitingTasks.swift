@@ -33,9 +33,12 @@ struct WaitingTasks {
     mutating func start(_ batch: inout Inbox.Batch, in dispatch: inout Dispatch, at now: Instant) {
         let thread = pthread_self()
         count += batch.tickets.count
-        for (place, ticket) in batch.tickets.enumerated() {
-            let (byteCount, kind) = (batch.calls[place].byteCount, batch.calls[place].kind)
-            let id = dispatch.submit(taking: &batch.calls[place], token: ticket.token, at: now)
+        var place = 0
+        batch.calls.removeAll { call in
+            let ticket = batch.tickets[place]
+            place += 1
+            let (byteCount, kind) = (call.byteCount, call.kind)
+            let id = dispatch.submit(taking: &call, token: ticket.token, at: now)
             let slot = Dispatch.slot(of: id)
             while waiting.count <= slot { waiting.append(nil) }
             precondition(waiting[slot] == nil, "two calls in slot \(slot)")
@@ -43,7 +46,6 @@ struct WaitingTasks {
                 id: id, waiter: ticket.waiter, byteCount: byteCount, kind: kind,
                 isOnLoop: ticket.thread == thread, startedAt: now)
         }
-        batch.calls.removeAll(keepingCapacity: true)
         batch.tickets.removeAll(keepingCapacity: true)
         if !batch.cancelled.isEmpty { dispatch.cancel(exchange(&batch.cancelled, with: [])) }
     }
@@ -59,6 +61,15 @@ struct WaitingTasks {
         return (bytes, fromOtherThreads)
     }
 
+    private func prefetch(_ completions: [Dispatch.Completion]) {
+        for place in completions.indices {
+            waiting[Dispatch.slot(of: completions[place].id)]?.waiter.prefetchTask()
+        }
+        for place in completions.indices {
+            waiting[Dispatch.slot(of: completions[place].id)]?.waiter.prefetchFrame()
+        }
+    }
+
     /// Resumes the tasks of the calls that have ended, and leaves `completions` empty.
     ///
     /// - Parameter scheduleSend: lets the event loop empty the inbox after the tasks so far.
@@ -67,6 +78,7 @@ struct WaitingTasks {
     ) {
         var writes = 0
         count -= completions.count
+        if completions.count > 1 { prefetch(completions) }
         for place in completions.indices {
             let id = completions[place].id
             guard let task = waiting[Dispatch.slot(of: id)].take(), task.id == id else {

@@ -59,6 +59,11 @@ package struct Call: Sendable {
     /// The kind of ``RequestBatch`` that the request can join; nil if it travels alone.
     package let batchKind: RequestBatch.Kind?
 
+    /// Whether the call has more than its work, its route and its deadline.
+    var hasOptions: Bool {
+        context != nil || !avoided.isEmpty || firstLink != nil || !isRepeated
+    }
+
     /// Sends a stale read once to the known leader, instead of the nearest replica (Rule S18). It
     /// cannot search for the leader, because a follower would answer it, too.
     package mutating func restrictToKnownLeader() {
