@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <malloc.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -55,10 +56,25 @@ static int64_t write_pieces(int descriptor, const char *bytes, size_t length, in
     return isHarmless ? (int64_t)done : -failure;
 }
 
+enum { huge_page_bytes = 2 << 20 };
+
+// Zeros that take no memory; null if the process has no addresses left.
+static char *zeros;
+
+// Where the kernel has a huge page of zeros, a write costs less processor time, because the disk
+// gets a single piece of memory instead of one for each page.
+static void map_zeros(void) {
+    char *start = mmap(NULL, 2 * huge_page_bytes, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (start == MAP_FAILED) return;
+    zeros = start + (-(uintptr_t)start & (huge_page_bytes - 1));
+    (void)madvise(zeros, huge_page_bytes, MADV_HUGEPAGE);
+}
+
 int64_t ctenon_write_zeros(int descriptor, int64_t offset, size_t length) {
-    // Never written. Without `const`, the array takes no space in the program's file.
-    static _Alignas(4096) char zeros[256 << 10];
-    return write_pieces(descriptor, NULL, length, offset, zeros, sizeof zeros);
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, map_zeros);
+    if (zeros == NULL) return 0;
+    return write_pieces(descriptor, NULL, length, offset, zeros, huge_page_bytes);
 }
 
 int64_t ctenon_write_uncached(int descriptor, const void *bytes, size_t length, int64_t offset) {

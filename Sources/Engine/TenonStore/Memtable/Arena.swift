@@ -174,6 +174,15 @@ internal import TenonCore
         unsafe ctenon_prefetch(base + min(offset + 63, count))
     }
 
+    /// The same for `size` bytes. The loads overlap, so they take little longer than a single one.
+    @inline(__always)
+    func prefetch(_ size: Int, at offset: Int) {
+        check(offset, size)
+        for start in stride(from: offset, to: offset + size, by: 64) {
+            unsafe ctenon_prefetch(base + start)
+        }
+    }
+
     /// The bytes of `range`. The pointer is valid until the next `allocate`.
     func pointer(to range: Range<Int>) -> UnsafeRawBufferPointer {
         check(range.lowerBound, range.count)

@@ -111,7 +111,11 @@ struct EntryTree: ~Copyable {
     /// the first slot behind the leaf's entries.
     func lowerBound(of probe: EntryProbe) -> Place {
         var node = root
-        for _ in 0..<depth { node = child(of: node, lowerBound(of: probe, in: node)) }
+        for _ in 0..<depth {
+            node = child(of: node, lowerBound(of: probe, in: node))
+            // The search would wait for the skip, then for the heads, and then for an offset.
+            nodes.prefetch(EntryTree.leafBytes, at: node)
+        }
         return Place(leaf: node, slot: lowerBound(of: probe, in: node))
     }
 

@@ -10,7 +10,31 @@ internal import TenonCore
 final class Memtable: @unchecked Sendable {
     typealias Node = VersionChains.Node
 
+    /// The facts that each write changes. Each use of a variable of a class costs a check.
+    private struct Tally {
+        var lastVersion: Timestamp
+        var sampler: WriteSampler
+        var isFrozen = false
+        var tombstoneCount = 0
+
+        /// Counts a value, or a tombstone for nil. Returns whether the write is late.
+        mutating func count(
+            _ key: StoreKey, valueCount: Int?, at version: Timestamp, mayBeLate: Bool
+        ) -> Bool {
+            precondition(!isFrozen, "a write at \(version) to a frozen memtable")
+            let isLate = version < lastVersion
+            precondition(mayBeLate || !isLate, "a write at \(version) after one at \(lastVersion)")
+            if !isLate { lastVersion = version }
+            if valueCount == nil { tombstoneCount += 1 }
+            if sampler.isDue(after: Memtable.entryBytes + key.bytes.count + (valueCount ?? 0)) {
+                sampler.take(key.prefixed, at: version, isTombstone: valueCount == nil)
+            }
+            return isLate
+        }
+    }
+
     private var chains = VersionChains()
+    private var tally: Tally
     /// Range tombstones. They hide entries of this memtable and of older sources.
     private(set) var tombstones = RangeTombstones()
     /// Number of entries, including old versions.
@@ -18,21 +42,21 @@ final class Memtable: @unchecked Sendable {
     /// Number of entries that were inserted into the tree.
     var anchorCount: Int { chains.counts.anchors }
     /// The highest version of all writes. Only late writes may have a lower version.
-    private(set) var lastVersion: Timestamp
-    private(set) var isFrozen = false
+    var lastVersion: Timestamp { tally.lastVersion }
+    var isFrozen: Bool { tally.isFrozen }
     /// Number of entries that are tombstones.
-    private(set) var tombstoneCount = 0
+    var tombstoneCount: Int { tally.tombstoneCount }
     /// The newest cluster version of the range deletions. It decides the format of their table.
     private(set) var logic = ClusterVersion.first
-    private(set) var sampler: WriteSampler
+    var sampler: WriteSampler { tally.sampler }
 
     /// The approximate memory of an entry beside its key and value, in bytes.
     private static let entryBytes = 32
 
     /// Creates an empty memtable for writes at `version` or later.
     init(after version: Timestamp, _ configuration: StoreConfiguration = StoreConfiguration()) {
-        lastVersion = version
-        sampler = WriteSampler(gapBytes: configuration.memtableBytesMax / 256)
+        let sampler = WriteSampler(gapBytes: configuration.memtableBytesMax / 256)
+        tally = Tally(lastVersion: version, sampler: sampler)
     }
 
     var isEmpty: Bool { entryCount == 0 && tombstones.isEmpty }
@@ -40,7 +64,7 @@ final class Memtable: @unchecked Sendable {
     var bytes: Int { chains.bytes + tombstones.bytes }
 
     /// Ends all writing, so that other threads can read the memtable.
-    func freeze() { isFrozen = true }
+    func freeze() { tally.isFrozen = true }
 
     // MARK: Writing
 
@@ -48,24 +72,20 @@ final class Memtable: @unchecked Sendable {
     ///
     /// - Complexity: O(log n).
     func insert(_ key: StoreKey, _ value: Bytes?, at version: Timestamp) {
-        precondition(version >= lastVersion, "a write at \(version) after one at \(lastVersion)")
-        insertLate(key, value, at: version)
+        insert(key, value, at: version, mayBeLate: false)
     }
 
     /// Writes a value or a tombstone at a version that may be below ``lastVersion``. The key has no
     /// newer version, and no newer range tombstone covers the key.
     func insertLate(_ key: StoreKey, _ value: Bytes?, at version: Timestamp) {
-        precondition(!isFrozen, "a write at \(version) to a frozen memtable")
-        let isLate = version < lastVersion
-        if !isLate { lastVersion = version }
+        insert(key, value, at: version, mayBeLate: true)
+    }
+
+    private func insert(_ key: StoreKey, _ value: Bytes?, at version: Timestamp, mayBeLate: Bool) {
         precondition(key.bytes.count <= Limits.keyBytesMax, "a key of \(key.bytes.count) B")
         precondition((value?.count ?? 0) < 1 << 31, "a value of \(value?.count ?? 0) B")
+        let isLate = tally.count(key, valueCount: value?.count, at: version, mayBeLate: mayBeLate)
         chains.insert(key, value, at: version, isLate: isLate)
-        let isTombstone = value?.count == nil
-        if isTombstone { tombstoneCount += 1 }
-        if sampler.isDue(after: Memtable.entryBytes + key.bytes.count + (value?.count ?? 0)) {
-            sampler.take(key.prefixed, at: version, isTombstone: isTombstone)
-        }
     }
 
     /// Deletes all versions below `version` in the range.
@@ -77,8 +97,8 @@ final class Memtable: @unchecked Sendable {
         self.logic = max(self.logic, logic)
         let deletion = RangeDeletion(lower: lower, upper: upper, version: version)
         tombstones.insert(deletion)
-        if sampler.isDue(after: deletion.bytes) {
-            sampler.take(lower, at: version, isTombstone: true)
+        if tally.sampler.isDue(after: deletion.bytes) {
+            tally.sampler.take(lower, at: version, isTombstone: true)
         }
     }
 
@@ -86,14 +106,14 @@ final class Memtable: @unchecked Sendable {
     func insertLate(_ deletions: [RangeDeletion]) {
         precondition(!isFrozen, "\(deletions.count) range deletions for a frozen memtable")
         tombstones = RangeTombstones(tombstones.deletions + deletions)
-        lastVersion = max(lastVersion, tombstones.newestVersion)
+        tally.lastVersion = max(lastVersion, tombstones.newestVersion)
         logic = max(logic, .ttlRows)
     }
 
     private func beginWrite(at version: Timestamp) {
         precondition(!isFrozen, "a write at \(version) to a frozen memtable")
         precondition(version >= lastVersion, "a write at \(version) after one at \(lastVersion)")
-        lastVersion = version
+        tally.lastVersion = version
     }
 
     // MARK: Reading
@@ -118,12 +138,7 @@ final class Memtable: @unchecked Sendable {
     /// The node after `node`; nil at the end.
     ///
     /// - Complexity: O(1).
-    func node(after node: Node) -> Node? {
-        let next = chains.node(after: node)
-        // A frozen memtable is about to be read from end to end.
-        if isFrozen, let next { chains.prefetchLeaf(beginningWith: next) }
-        return next
-    }
+    func node(after node: Node) -> Node? { chains.node(after: node) }
 
     /// The first node of the chain after that of `node`; nil at the end. The nodes in between are
     /// older versions of the key of `node`.
@@ -202,23 +217,13 @@ final class Memtable: @unchecked Sendable {
 
     /// Reads the first entry at or after (`key`, `version`) into `entry`.
     func seek(_ entry: inout CursorEntry, to key: [UInt8], _ version: Timestamp) -> CursorState {
-        read(firstNode(atOrAfter: key, version), into: &entry)
+        chains.read(firstNode(atOrAfter: key, version), into: &entry)
     }
 
     /// Replaces `entry` by the next entry.
     func advance(_ entry: inout CursorEntry) -> CursorState {
-        read(node(after: entry.node), into: &entry)
-    }
-
-    private func read(_ node: Node?, into found: inout CursorEntry) -> CursorState {
-        guard let node else { return .end }
-        let entry = node.entry
-        found.node = node
-        found.version = chains.tree.entries.version(of: entry)
-        found.valueCount = chains.tree.entries.valueCount(of: entry)
-        found.isTombstone = chains.tree.entries.isTombstone(entry)
-        unsafe found.key.replaceTail(after: 0, with: chains.tree.entries.key(of: entry))
-        return .entry
+        // A frozen memtable is about to be read from end to end.
+        chains.advance(&entry, isLongWalk: isFrozen)
     }
 
     /// Checks the order, the links and the index of the entries.

@@ -94,18 +94,40 @@ struct VersionChains: ~Copyable {
         // A comparison of the key would wait for the entry. A wrong entry only wastes a load.
         let anchors = keys.hashes.compactMap { index.entry($0) { _ in true } }
         for anchor in anchors { tree.entries.prefetch(anchor) }
-        guard keys.areRead else { return }
-        for anchor in anchors { tree.entries.prefetch(tree.entries.link(of: anchor)) }
+        // Processors drop some prefetches, but no read. A write needs only the anchor.
+        for anchor in anchors {
+            let newest = tree.entries.link(of: anchor)
+            precondition(newest > 0, "anchor \(anchor) has no link")
+            if keys.areRead { tree.entries.prefetch(newest) }
+        }
+    }
+
+    /// Reads the entry of `node` into `found`.
+    func read(_ node: Node?, into found: inout CursorEntry) -> CursorState {
+        guard let node else { return .end }
+        let entry = node.entry
+        found.node = node
+        found.version = tree.entries.version(of: entry)
+        found.valueCount = tree.entries.valueCount(of: entry)
+        found.isTombstone = tree.entries.isTombstone(entry)
+        unsafe found.key.replaceTail(after: 0, with: tree.entries.key(of: entry))
+        return .entry
+    }
+
+    /// Replaces `entry` by the next entry.
+    func advance(_ entry: inout CursorEntry, isLongWalk: Bool) -> CursorState {
+        let next = node(after: entry.node)
+        if isLongWalk, let next, next.place.slot == 0 { prefetchLeaf(beginningWith: next) }
+        return read(next, into: &entry)
     }
 
     /// Loads all entries of a leaf into the processor's cache, if `node` is the first of them.
     ///
     /// The entries lie in the order of their writes, so a walk in the order of keys would wait for
     /// each of them. Here, all chains of the leaf advance together.
-    func prefetchLeaf(beginningWith node: Node) {
+    private func prefetchLeaf(beginningWith node: Node) {
         let leaf = node.place.leaf
-        guard node.place.slot == 0, node.entry == tree.entries.link(of: tree.entry(of: leaf, 0))
-        else { return }
+        guard node.entry == tree.entries.link(of: tree.entry(of: leaf, 0)) else { return }
         var chains = (0..<tree.count(of: leaf)).map { slot in
             (anchor: tree.entry(of: leaf, slot), entry: tree.entry(of: leaf, slot))
         }
