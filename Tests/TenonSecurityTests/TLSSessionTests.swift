@@ -24,7 +24,7 @@ import Testing
             var bytes = ByteBuffer()
             _ = try sender.continueHandshake()
             sender.takeOutput(into: &bytes)
-            try receiver.receive(bytes)
+            receiver.receive(bytes)
         }
         _ = try (ends.0.peer(), ends.1.peer())
         return ends

@@ -53,7 +53,7 @@ import Testing
     {
         let root = try TestIssuer("root")
         let session = try TLSSession(.client, root.node(trusting: [root]), at: .now)
-        try session.receive(ByteBuffer(string: "this answer is no TLS"))
+        session.receive(ByteBuffer(string: "this answer is no TLS"))
         let (worker, gate) = (
             MultiThreadedEventLoopGroup(numberOfThreads: 1), DispatchSemaphore(value: 0)
         )

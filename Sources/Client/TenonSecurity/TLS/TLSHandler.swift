@@ -108,7 +108,7 @@ package final class TLSHandler: ChannelDuplexHandler {
                     throw SecurityError("the handshake is too long")
                 }
             case .handshake:
-                try session.receive(bytes)
+                session.receive(bytes)
                 guard let worker else { return finishStep(Self.step(session), context) }
                 held = ByteBuffer()
                 worker.loop.submit { [session] in Self.step(session) }

@@ -5,7 +5,7 @@ import TenonText
 
 /// One end of a TLS connection, without a socket. The owner moves the bytes:
 ///
-///     try session.receive(bytes)                      // from the socket
+///     session.receive(bytes)                          // from the socket
 ///     if try session.continueHandshake() { … }        // until it returns true
 ///     let peer = try session.peer()
 ///     try session.decrypt(bytes, into: &plain) … try session.encrypt(plain, into: &output)
@@ -32,7 +32,7 @@ package final class TLSSession: @unchecked Sendable {
 
     /// The first byte of every TLS connection. Source: RFC 8446, section 5.1.
     package static let firstByte: UInt8 = 0x16
-    /// The most bytes in a record. Larger data passes in pieces, so OpenSSL's buffers stay small.
+    /// The most bytes in a record.
     private static let recordBytesMax = 16 << 10
     /// An upper bound of the bytes that a record adds to its content.
     private static let recordOverhead = 32
@@ -41,6 +41,7 @@ package final class TLSSession: @unchecked Sendable {
     private static let recordsPerKeyDefault = 1 << 23
 
     private let session: OpenSSLObject
+    private let pipe = RecordPipe()
     /// Nil in a session whose certificates need not be those of Tenon.
     private let credentials: Credentials?
     /// The time by which the handshake checks certificates.
@@ -80,7 +81,6 @@ package final class TLSSession: @unchecked Sendable {
         session = try unsafe OpenSSLObject(context.with(SSL_new), free: SSL_free)
         try require(
             unsafe session.with { session in
-                unsafe SSL_set_bio(session, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()))
                 unsafe X509_VERIFY_PARAM_set_time(
                     SSL_get0_param(session), Int(time.milliseconds / 1_000))
                 if role == .client {
@@ -90,22 +90,14 @@ package final class TLSSession: @unchecked Sendable {
                 }
                 if role == .httpServer, unsafe copenssl_serve_http(session) != 1 { return false }
                 if role == .grpcServer, unsafe copenssl_serve_grpc(session) != 1 { return false }
-                return unsafe SSL_get_rbio(session) != nil && SSL_get_wbio(session) != nil
+                return unsafe pipe.attach(to: session)
             })
     }
 
     // MARK: Handshake
 
     /// Stores bytes from the socket.
-    package func receive(_ bytes: ByteBuffer) throws(SecurityError) {
-        guard bytes.readableBytes > 0 else { return }
-        let count = unsafe bytes.withUnsafeReadableBytes { bytes in
-            unsafe session.with {
-                unsafe BIO_write(SSL_get_rbio($0), bytes.baseAddress, Int32(clamping: bytes.count))
-            }
-        }
-        try require(count == bytes.readableBytes)
-    }
+    package func receive(_ bytes: ByteBuffer) { pipe.receive(bytes) }
 
     /// Continues the handshake with the received bytes, which takes up to a millisecond. Returns
     /// whether the handshake is complete.
@@ -160,16 +152,8 @@ package final class TLSSession: @unchecked Sendable {
 
     /// Appends the bytes that must go to the socket.
     package func takeOutput(into output: inout ByteBuffer) {
-        let count = unsafe session.with { unsafe BIO_ctrl_pending(SSL_get_wbio($0)) }
-        guard count > 0 else { return }
-        unsafe output.writeWithUnsafeMutableBytes(minimumWritableBytes: count) { space in
-            max(
-                0,
-                Int(
-                    unsafe session.with {
-                        unsafe BIO_read(SSL_get_wbio($0), space.baseAddress, Int32(count))
-                    }))
-        }
+        guard pipe.output.readableBytes > 0 else { return }
+        output.writeImmutableBuffer(exchange(&pipe.output, with: ByteBuffer()))
     }
 
     // MARK: Data
@@ -181,24 +165,15 @@ package final class TLSSession: @unchecked Sendable {
         -> Bool
     {
         precondition(isEstablished, "data before the end of the handshake")
-        var rest = bytes
-        repeat {
-            if let piece = rest.readSlice(length: min(rest.readableBytes, Self.recordBytesMax)) {
-                try receive(piece)
-            }
-            guard try readRecords(into: &plain) else { return false }
-        } while rest.readableBytes > 0
-        return true
-    }
-
-    private func readRecords(into plain: inout ByteBuffer) throws(SecurityError) -> Bool {
-        while case let waiting = unsafe session.with({
-            unsafe BIO_ctrl_pending(SSL_get_rbio($0)) + Int(SSL_pending($0))
-        }), waiting > 0 {
+        pipe.receive(bytes)
+        while case let waiting = pipe.unreadBytes + Int(unsafe session.with(SSL_pending)),
+            waiting > 0
+        {
             var result: Int32 = 0
             // Clearing an empty queue of errors costs far more than this check.
             if ERR_peek_error() != 0 { ERR_clear_error() }
-            unsafe plain.writeWithUnsafeMutableBytes(minimumWritableBytes: waiting) { space in
+            let bytesMax = min(waiting, Self.recordBytesMax)
+            unsafe plain.writeWithUnsafeMutableBytes(minimumWritableBytes: bytesMax) { space in
                 result = unsafe session.with {
                     unsafe SSL_read($0, space.baseAddress, Int32(clamping: space.count))
                 }
@@ -243,6 +218,11 @@ package final class TLSSession: @unchecked Sendable {
         -> Bool
     {
         precondition(isEstablished, "data before the end of the handshake")
+        takeOutput(into: &output)
+        output.reserveCapacity(minimumWritableBytes: Self.encryptedBytesMax(for: plain.count))
+        // OpenSSL writes straight into the caller's buffer.
+        swap(&pipe.output, &output)
+        defer { swap(&pipe.output, &output) }
         for start in stride(from: 0, to: plain.count, by: Self.recordBytesMax) {
             recordsSent += 1
             // TLS 1.2 cannot change its keys.
@@ -257,7 +237,6 @@ package final class TLSSession: @unchecked Sendable {
                 unsafe SSL_write($0, plain.baseAddress?.advanced(by: start), Int32(count))
             }
             guard written == count else { return false }
-            takeOutput(into: &output)
         }
         return true
     }

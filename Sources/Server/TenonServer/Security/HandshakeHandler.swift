@@ -73,7 +73,7 @@ final class HandshakeHandler: ChannelInboundHandler {
         do {
             let session = try session ?? entrance.newSession()
             self.session = session
-            try session.receive(waiting)
+            session.receive(waiting)
             waiting = ByteBuffer()
             if try session.continueHandshake() { return try handOver(channel, session) }
             session.takeOutput(into: &output)

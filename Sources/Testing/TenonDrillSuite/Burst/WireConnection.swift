@@ -29,7 +29,7 @@ final class WireConnection {
             guard !Self.readable([self], withinMilliseconds: 30_000).isEmpty,
                 let bytes = socket.read()
             else { throw Self.closed }
-            try session.receive(ByteBuffer(bytes: bytes))
+            session.receive(ByteBuffer(bytes: bytes))
         }
         session.takeOutput(into: &unsent)
         session.keepBuffers()

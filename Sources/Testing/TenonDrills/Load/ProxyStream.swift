@@ -34,7 +34,7 @@ final class ProxyStream: Sendable {
             guard socket.write(Array(buffer: output)) else { return nil }
             if isComplete { return session }
             guard let bytes = socket.read() else { return nil }
-            try session.receive(ByteBuffer(bytes: bytes))
+            session.receive(ByteBuffer(bytes: bytes))
         }
     }
 
