@@ -16,7 +16,9 @@ struct BlockBuilder {
     var bytes: Int { content.count + 4 * restarts.count + 4 }
 
     /// Adds an entry, which must come after all entries added before.
-    mutating func add(_ key: [UInt8], _ version: Timestamp, isTombstone: Bool, _ value: Bytes) {
+    mutating func add(
+        _ key: [UInt8], _ version: Timestamp, isTombstone: Bool, _ value: UnsafeRawBufferPointer
+    ) {
         let isRestart = entryCount % Block.restartInterval == 0
         if isRestart { restarts.append(UInt32(content.count)) }
         let common = BlockBuilder.commonCount(key.span, lastKey.span)
@@ -30,7 +32,7 @@ struct BlockBuilder {
                 free.append(varint: value.count << 1 | (isTombstone ? 1 : 0))
                 unsafe withUnsafeBytes(of: version.rawValue.littleEndian) { unsafe free.append($0) }
                 unsafe rest.withUnsafeBytes { unsafe free.append($0) }
-                unsafe value.withUnsafeBytes { unsafe free.append($0) }
+                unsafe free.append(value)
                 written = unsafe buffer.count - free.rest.count
             }
         }

@@ -9,8 +9,6 @@ struct MergeInput {
     private var merge: MergeCursor<[FileSupply]>
     private var filter: HistoryFilter
     private var deletionsTaken = 0
-    /// The memory for the values of a memtable.
-    private var valueBuffer: [UInt8] = []
     private(set) var entriesTaken = 0
     /// The size of the tables that the merge has to read.
     let bytesTotal: Int
@@ -83,6 +81,8 @@ struct MergeInput {
         // All versions of a key stay in the same table, so that the tables of a level do not
         // overlap.
         if verdict == .beginsKey { try output?.endTableIfDue(before: merge.entry.key) }
-        try output?.add(merge.entry, merge.value(reusing: &valueBuffer))
+        try unsafe merge.withValue { value throws(StoreError) in
+            try unsafe output?.add(merge.entry, value)
+        }
     }
 }

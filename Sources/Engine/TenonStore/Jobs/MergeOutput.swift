@@ -40,9 +40,9 @@ final class MergeOutput {
     func add(_ deletion: RangeDeletion) { deletions.append(deletion) }
 
     /// Adds an entry with its value.
-    func add(_ entry: borrowing CursorEntry, _ value: Bytes) throws(StoreError) {
+    func add(_ entry: borrowing CursorEntry, _ value: UnsafeRawBufferPointer) throws(StoreError) {
         if writerBytes == nil { writer = try makeWriter() }
-        writerBytes = try writer?.add(
+        writerBytes = try unsafe writer?.add(
             entry.key, entry.version, isTombstone: entry.isTombstone, value)
     }
 

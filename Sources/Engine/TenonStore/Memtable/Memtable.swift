@@ -165,11 +165,6 @@ final class Memtable: @unchecked Sendable {
         unsafe buffer.append(contentsOf: chains.tree.entries.value(of: node.entry))
     }
 
-    /// Copies the node's value into `buffer`, and reuses the memory of `buffer`.
-    func copyValue(of node: Node, to buffer: inout [UInt8]) {
-        unsafe buffer.replaceTail(after: 0, with: chains.tree.entries.value(of: node.entry))
-    }
-
     /// Copies the node's prefixed key into `key`, and reuses the buffer of `key`.
     func copyKey(of node: Node, to key: inout [UInt8]) {
         unsafe key.replaceTail(after: 0, with: chains.tree.entries.key(of: node.entry))
@@ -209,8 +204,10 @@ final class Memtable: @unchecked Sendable {
     func prefetch(_ keys: UpcomingKeys) { chains.prefetch(keys) }
 
     /// Calls `body` with the value of the entry at an offset. `body` does not write.
-    func withValue<Result>(at entry: Int, _ body: (UnsafeRawBufferPointer) -> Result) -> Result {
-        unsafe body(chains.tree.entries.value(of: entry))
+    func withValue<Result, Failure: Error>(
+        at entry: Int, _ body: (UnsafeRawBufferPointer) throws(Failure) -> Result
+    ) throws(Failure) -> Result {
+        try unsafe body(chains.tree.entries.value(of: entry))
     }
 
     // MARK: Cursors

@@ -40,12 +40,11 @@ struct MergeCursor<Supply: BlockSupply> {
         return Bytes(sharing: runs[run].block.bytes, in: valueRange)
     }
 
-    /// Returns ``value``, and copies the value of a memtable into `buffer` instead of new memory.
+    /// Calls `body` with ``value`` where it lies. `body` does not write to the store.
     @inline(__always)
-    func value(reusing buffer: inout [UInt8]) -> Bytes {
-        guard run < 0 else { return value }
-        memtables[entry.source].copyValue(of: entry.node, to: &buffer)
-        return Bytes(buffer)
+    func withValue(_ body: (UnsafeRawBufferPointer) throws(StoreError) -> Void) throws(StoreError) {
+        guard run < 0 else { return try unsafe value.withUnsafeBytes(body) }
+        try unsafe memtables[entry.source].withValue(at: entry.node.entry, body)
     }
 
     private var valueRange: Range<Int> { entry.place..<entry.place + entry.valueCount }

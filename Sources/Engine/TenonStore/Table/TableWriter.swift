@@ -57,7 +57,7 @@ struct TableWriter {
     ///   table. Also `noSpace` and `file`.
     @discardableResult
     mutating func add(
-        _ key: [UInt8], _ version: Timestamp, isTombstone: Bool, _ value: Bytes
+        _ key: [UInt8], _ version: Timestamp, isTombstone: Bool, _ value: UnsafeRawBufferPointer
     ) throws(StoreError) -> Int {
         let order = isEmpty ? -1 : compareKeys(lastKey, key)
         let isNewKey = order < 0
@@ -70,7 +70,7 @@ struct TableWriter {
         if !block.isEmpty, key.count + value.count >= fullBytes { try endBlock() }
         if block.isEmpty, !isEmpty { index.beginBlock(with: key, after: lastKey) }
         if isNewKey { index.add(newKey: key) }
-        block.add(key, version, isTombstone: isTombstone, value)
+        unsafe block.add(key, version, isTombstone: isTombstone, value)
         if isEmpty { properties.lower = key }
         if isNewKey { lastKey.copy(from: key) }
         lastVersion = version
