@@ -11,7 +11,7 @@ struct Thrift: Sendable {
     /// One in so many items goes to all followers, so that a faster follower can join the quorum.
     private static let racePeriod = 64
     /// The size of the left-out entries from which they are worth a message and a sync.
-    static let heldBytesMax = 256 << 10
+    static let heldBytesMax = 512 << 10
 
     private var streak = 0
     /// The size of the entries since the last message to all followers.

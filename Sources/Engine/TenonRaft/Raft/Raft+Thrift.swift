@@ -10,7 +10,7 @@ internal import TenonCore
 /// heartbeats (Rule C15) pauses until its next tick.
 extension Raft {
     /// The number of commits that a short pause should span.
-    private static let commitsPerPause = 8
+    private static let commitsPerPause = 32
 
     /// Whether the group consists of near voters with data, and nothing about it changes.
     ///
