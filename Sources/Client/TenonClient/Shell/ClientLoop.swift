@@ -230,7 +230,8 @@ final class ClientLoop: @unchecked Sendable {
 
     /// Performs the pending actions, after all bytes of a socket were read.
     func turnEnded() {
-        guard tasks.count == 1, !isActing else { return act(surroundings.now) }
+        guard tasks.count == 1, !isActing, !awaitsTasks else { return act(surroundings.now) }
+        holdEnd = .distantFuture
         // No other answer can join this turn. So a task of the executor runs at once, and its next
         // call leaves without a task of the event loop.
         inbox.hold()
@@ -305,13 +306,16 @@ final class ClientLoop: @unchecked Sendable {
         spareEffects = effects
     }
 
+    /// Whether the inbox is held until resumed tasks of other threads have run.
+    private var awaitsTasks: Bool { holdEnd < .distantFuture && inbox.isHeld }
+
     /// Resumes the tasks of the calls that have ended (Docs/Design/Client.md).
     private func resume(_ completions: inout [Dispatch.Completion], at now: Instant) {
         let (bytes, fromOtherThreads) = tasks.measure(completions)
         // Release the capacity first, so that a resumed task can start its next call.
         inbox.ended(calls: completions.count, bytes: bytes)
         // The tasks join a hold that still lasts. So groups of calls grow together.
-        let joins = fromOtherThreads > 0 && inbox.isHeld
+        let joins = fromOtherThreads > 0 && awaitsTasks
         let holds = !isShutDown && (joins || fromOtherThreads >= ClientLoop.tasksOfHoldMin)
         let hold = holds ? inbox.hold() : nil
         tasks.resume(&completions, at: now) { eventLoop.execute { self.drain() } }
