@@ -56,6 +56,21 @@ class Locks(ClusterTest):
         self.assertEqual(self.lock("POST", "b", WAIT, key, node=node).json["error"], "lockLost")
         self.assertEqual(self.ask("GET", "/v1/kv/default/b", node=node).status, 404)
 
+    def test_a_repeated_request_does_not_line_up_behind_the_waiters_for_its_own_lock(self) -> None:
+        other, key = self.lock("POST", "own").json, uuid7()
+        self.assertEqual(self.lock("POST", "own", key=key).status, 423)
+        self.lock("DELETE", "own", f"holder={other['holder']}")
+        holder = self.lock("POST", "own", WAIT, key).json["holder"]
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            rival = pool.submit(self.lock, "POST", "own", f"{LONG}&waitMs=300000")
+            # During this wait, the rival begins its own.
+            self.assertEqual(self.lock("POST", "own", "waitMs=500").status, 423)
+            try:
+                self.assertEqual(self.lock("POST", "own", f"{LONG}&waitMs=300000", key).json["holder"], holder)
+            finally:
+                self.lock("DELETE", "own", f"holder={holder}")
+            self.assertEqual(rival.result().status, 200)
+
     def test_the_swift_client_and_http_exclude_each_other(self) -> None:
         def job(*options: str) -> subprocess.Popen[str]:
             return subprocess.Popen(

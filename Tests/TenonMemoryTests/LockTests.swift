@@ -1,6 +1,7 @@
 import TenonCore
 import Testing
 
+@testable import TenonClient
 @testable import TenonMemory
 
 @Suite(.serialized) struct LockTests {
@@ -24,6 +25,34 @@ import Testing
                 }
             }
             #expect(error?.kind == .conflict)
+        }
+    }
+
+    @Test func `the waiters of a client take turns, also if some of them give up`() async throws {
+        try await withMemoryTenon { tenon in
+            let (keys, order) = (tenon.keyspace("default"), Locked<[Int]>([]))
+            let waiters = try await keys.withLock("lock") { _ in
+                var waiters: [Task<Void, any Error>] = []
+                for number in 0..<12 {
+                    let wait: Duration? = [0, 5].contains(number) ? .milliseconds(900) : nil
+                    waiters.append(
+                        Task(executorPreference: tenon.taskExecutor) {
+                            try await keys.withLock("lock", waitingAtMost: wait) { _ in
+                                order.withLock { $0.append(number) }
+                            }
+                        })
+                    try await tenon.surroundings.pause(.milliseconds(50))
+                }
+                for number in [1, 7] { waiters[number].cancel() }
+                try await tenon.surroundings.pause(.seconds(1))
+                return waiters
+            }
+            var kinds: [Int: TenonError.Kind] = [:]
+            for (number, waiter) in waiters.enumerated() {
+                do { try await waiter.value } catch { kinds[number] = (error as? TenonError)?.kind }
+            }
+            #expect(kinds == [0: .conflict, 5: .conflict, 1: .cancelled, 7: .cancelled])
+            #expect(order.withLock { $0 } == [2, 3, 4, 6, 8, 9, 10, 11])
         }
     }
 

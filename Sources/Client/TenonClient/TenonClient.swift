@@ -65,6 +65,7 @@ public final class TenonClient: Sendable {
     let loop: ClientLoop
     let configuration: Configuration
     let transactionSessions: TransactionSessions
+    let lockLines = LockLines()
     let endpoints: [Endpoint]
     private let timeout: TimeSpan
     /// Whether the event loop comes from ``ClientThreads``, not from the creator of the client.

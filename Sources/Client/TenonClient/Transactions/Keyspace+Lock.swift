@@ -100,6 +100,8 @@ extension Keyspace {
         _ key: Bytes, as value: Bytes, lease: TimeSpan, until end: Instant, timeout: Duration? = nil
     ) async throws(TenonError) -> (HeldLock, Instant) {
         var attempt = self
+        var place: LockLines.Place?
+        defer { place.map(client.lockLines.leave) }
         while true {
             let begin = now
             do throws(TenonError) {
@@ -110,21 +112,36 @@ extension Keyspace {
                 guard error.kind == .conditionFailed, let at = error.at else { throw error }
                 attempt.context = attempt.context?.next
                 if now < end {
+                    if let place {
+                        client.lockLines.wake(error.current?.bytes, behind: place)
+                    } else if try await !isHeld(key, byEarlierCallOf: value, timeout) {
+                        place = client.lockLines.join(for: key, in: name, as: value)
+                        await place?.awaitTurn(until: end, in: client.surroundings)
+                    }
                     try await awaitChange(of: key, after: at.version, until: end)
                     continue
                 }
                 // The refusal can be an old outcome, after which a further attempt has succeeded.
-                guard context?.session != nil, error.current?.bytes != value,
-                    try await read(key, timeout: timeout).value?.bytes == value
+                guard error.current?.bytes != value,
+                    try await isHeld(key, byEarlierCallOf: value, timeout)
                 else { throw TenonError(.conflict, .notApplied, "another process holds the lock") }
             }
         }
+    }
+
+    /// Whether an earlier call with the same session has taken the lock.
+    private func isHeld(_ key: Bytes, byEarlierCallOf holder: Bytes, _ timeout: Duration?)
+        async throws(TenonError) -> Bool
+    {
+        guard context?.session != nil else { return false }
+        return try await read(key, timeout: timeout).value?.bytes == holder
     }
 
     /// Waits until a key has changed, at most for a few seconds.
     private func awaitChange(of key: Bytes, after version: Version, until end: Instant)
         async throws(TenonError)
     {
+        guard now < end else { return }
         do throws(TenonError) {
             _ = try await perform(
                 .ask(.watch(WatchRequest(from: key, to: key.successor, after: version))),
