@@ -10,8 +10,8 @@ extension Keyspace {
     /// Reads a page like ``scanPage(_:limit:at:staleness:page:timeout:)``. Callers within this
     /// package get a typed error.
     ///
-    /// - Parameter sharesInstant: false lets each tablet choose its version, so that a page asks
-    ///   no other tablet.
+    /// - Parameter sharesInstant: false makes a page ask no other tablet. Without `version`, each
+    ///   tablet then chooses its own. With it, the caller must hold the version.
     package func readPage(
         _ range: ScanRange, limit: Int, at version: Version? = nil, staleness: Staleness = .none,
         page: ScanToken? = nil, sharesInstant: Bool = true, timeout: Duration? = nil
@@ -25,7 +25,9 @@ extension Keyspace {
         return try await following { () async throws(TenonError) in
             let lineage = try await lineage(
                 continuing: page?.origin, of: "the page token", deadline)
-            guard sharesInstant, version == nil else {
+            // The node judges a token that does not have the named version.
+            let fitsToken = version == nil || page == nil || page?.place.token?.version == version
+            guard sharesInstant, fitsToken else {
                 return try await read(scan, after: page, in: lineage, at: nil, deadline)
             }
             guard let page else { return try await begin(scan, of: range, in: lineage, deadline) }
@@ -34,7 +36,7 @@ extension Keyspace {
         }
     }
 
-    /// Chooses the instant of a scan, and reads its first page.
+    /// Reads the first page of a scan. Chooses its instant, unless the scan names a version.
     private func begin(
         _ scan: ScanRequest, of range: ScanRange, in lineage: Lineage, _ deadline: Instant
     ) async throws(TenonError) -> ScanPage {
@@ -47,6 +49,16 @@ extension Keyspace {
             return ScanPage(items: page.items, next: next, at: page.at, age: page.age)
         }
         let finder = try await InstantFinder(in: self, staleness: scan.staleness, deadline)
+        if let version = scan.at {
+            // A stale scan must not wait for leaders.
+            guard finder.canSearch, scan.staleness == .none else {
+                return try await read(scan, after: nil, in: lineage, at: nil, deadline)
+            }
+            let heldAt = try await client.clusterTime(deadline)
+            try await finder.hold(version, for: range, in: lineage.tablets)
+            let instant = ScanToken.Instant(cut: Cut(at: version), heldAt: heldAt)
+            return try await read(scan, after: nil, in: lineage, at: instant, deadline)
+        }
         guard finder.canSearch else {
             let version = scan.staleness == .none ? try await holdNewest(of: range, deadline) : nil
             let instant = version.map { ScanToken.Instant(cut: Cut(at: $0)) }

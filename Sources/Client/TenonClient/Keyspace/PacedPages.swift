@@ -120,7 +120,9 @@ package struct PacedPages {
                 let page: Result<ScanPage, TenonError>
                 do throws(TenonError) {
                     page = .success(
-                        try await keyspace.readPage(range, limit: share, at: version, page: token))
+                        try await keyspace.readPage(
+                            range, limit: share, at: version, page: token,
+                            sharesInstant: version == nil))
                 } catch {
                     page = .failure(error)
                 }

@@ -95,6 +95,17 @@ struct InstantFinder: Sendable {
         return (Cut(of: parts.map(\.tablet.keys), at: versions).clipped(to: range.keys), search.age)
     }
 
+    /// Lets the later tablets of a scan keep the version that its caller has named. As in
+    /// ``cut(of:in:)``, a tablet that is down does not fail the scan yet.
+    func hold(_ version: Version, for range: ScanRange, in tablets: [TabletDescriptor])
+        async throws(TenonError)
+    {
+        let parts = Part.parts(of: [range.keys], in: tablets)
+        let later = range.isReversed ? parts.dropLast() : parts.dropFirst()
+        let holds = later.map { ($0, $0.hold(at: version, isReversed: range.isReversed)) }
+        _ = try await send(holds, until: keyspace.now.halfway(to: deadline))
+    }
+
     private static func answersBeforeAnOutage(_ results: [Result<CutAnswer, TenonError>])
         throws(TenonError) -> [CutAnswer]
     {

@@ -37,6 +37,21 @@ package struct CutSearch: Sendable {
             check.since = version
             return check
         }
+
+        /// Returns a request that keeps `version` until a scan enters this part.
+        package func hold(at version: Timestamp, isReversed: Bool) -> CutRequest {
+            // Unlike a probe, a check waits for no transaction.
+            var hold = check(since: version)
+            hold.at = version
+            hold.heldPage = firstPage(at: version, isReversed: isReversed)
+            return hold
+        }
+
+        /// Returns the token with which a scan enters this part, as ``ScanStep`` makes it.
+        fileprivate func firstPage(at version: Timestamp, isReversed: Bool) -> Bytes? {
+            guard let border = isReversed ? tablet.upper : tablet.lower else { return nil }
+            return PageToken(key: border, version: version, isReversed: isReversed).encoded()
+        }
     }
 
     /// The use of the versions.
@@ -182,13 +197,12 @@ package struct CutSearch: Sendable {
         return request
     }
 
-    /// Returns the token with which a scan enters a part, as ``ScanStep`` makes it. Returns nil for
-    /// the first part, which the scan reads at once.
+    /// Returns the token with which a scan enters a part. Returns nil for the first part, which the
+    /// scan reads at once.
     private func firstPage(of index: Int, at version: Timestamp) -> Bytes? {
-        guard case .scan(let isReversed) = goal, index != (isReversed ? parts.count - 1 : 0),
-            let border = isReversed ? parts[index].tablet.upper : parts[index].tablet.lower
+        guard case .scan(let isReversed) = goal, index != (isReversed ? parts.count - 1 : 0)
         else { return nil }
-        return PageToken(key: border, version: version, isReversed: isReversed).encoded()
+        return parts[index].firstPage(at: version, isReversed: isReversed)
     }
 }
 
