@@ -31,16 +31,18 @@ def events(lines: Iterable[bytes]) -> Iterator[dict[bytes, bytes]]:
 
 def watch(prefix: str, urls: list[str]) -> Iterator[Any]:
     """Yields the messages of a watch. After a failure, it continues at the next node."""
-    headers = {"Authorization": "Bearer " + os.environ["TENON_TOKEN"]}
+    headers = {"Authorization": "Bearer " + os.environ["TENON_TOKEN"], "Content-Type": "application/json"}
     path = "/v1/watch/default?" + urllib.parse.urlencode({"prefix": prefix})
+    # A position can be too long for a header, so it travels in the body of a POST.
+    body = None
     for url in itertools.cycle(urls):
         try:
-            request = urllib.request.Request(url + path, headers=headers)
+            request = urllib.request.Request(url + path, body, headers)
             with urllib.request.urlopen(request, timeout=30) as stream:
                 for event in events(stream):
                     # An event `failure` has no ID. If its cause lasts, the next request fails.
                     if b"id" in event:
-                        headers["Last-Event-ID"] = event[b"id"].decode()
+                        body = json.dumps({"after": event[b"id"].decode()}).encode()
                         yield json.loads(event[b"data"])
         except urllib.error.HTTPError as answer:
             if answer.code not in (429, 502, 503, 504):

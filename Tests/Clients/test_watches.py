@@ -1,4 +1,4 @@
-"""Watches whose streams are quiet: because no key changes, or because their node has stalled."""
+"""Watches with long positions, and with quiet streams: because no key changes, or because their node has stalled."""
 
 import time
 
@@ -34,6 +34,22 @@ class Watches(OneNodeTest):
             self.assertEqual(event["changes"], [["put", key, "1"]])
 
         self.at_once(check, asking + plain)
+
+    def test_a_long_position_travels_in_a_body(self) -> None:
+        def check(driver: Driver) -> None:
+            key, proxy = f"long/{driver.name}/".ljust(3000, "x"), self.proxy()
+            driver.connect(self.cluster, endpoints=[proxy.url])
+            self.assertEqual(driver.ask("watch", prefix=key), "open")
+            for value in "1", "2":
+                self.assertEqual(self.ask("PUT", f"/v1/kv/default/{key}", value).status, 200)
+            position = driver.ask("next")["position"]
+            self.assertEqual(driver.ask("end"), "closed")
+            self.assertEqual(driver.ask("watch", prefix=key, after=position), "open")
+            self.assertEqual(driver.ask("next")["changes"], [["put", key, "2"]])
+            self.assertGreater(len(position), 8000)
+            self.assertFalse(b"Last-Event-ID" in proxy.requests, "a proxy would refuse this header")
+
+        self.at_once(check)
 
     def test_a_watch_leaves_a_stalled_node_before_the_longest_silence(self) -> None:
         def leaves(driver: Driver) -> bool:

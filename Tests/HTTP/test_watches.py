@@ -1,6 +1,7 @@
 """Watches over HTTP and in `tenon pipe`."""
 
 import http.client
+import io
 import itertools
 import json
 import socket
@@ -138,6 +139,23 @@ class Watches(ClusterTest):
         for stream in streams:
             stream.close()
         eventually(lambda: self.open("key=d", node="n3").status == 200)
+
+    def test_a_position_that_no_header_can_hold_fits_into_a_body(self) -> None:
+        def resume(body: Any) -> Any:
+            return self.ask("POST", f"{WATCH}key={key}&limit=1", json.dumps(body), {"Content-Type": "application/json"})
+
+        key = "long/".ljust(35_000, "x")
+        source = news(messages(self.open(f"key={key}")))
+        next(source)
+        for value in "1", "2":
+            self.put(key, value=value)
+        position = next(source)["position"]
+        self.assertGreater(len(position), 80 << 10)
+        events = news(messages(io.BytesIO(resume({"after": position}).body)))
+        self.assertEqual([change["value"] for event in events for change in event.get("changes", [])], ["2"])
+        for body in {}, {"after": 7}, {"after": position, "limit": 1}, [position]:
+            self.assertEqual(resume(body).status, 400)
+        self.assertEqual(resume({"after": "nonsense"}).status, 422)
 
     def test_errors_before_the_first_event_have_a_status(self) -> None:
         other = next(messages(self.open("prefix=other/")))["position"]

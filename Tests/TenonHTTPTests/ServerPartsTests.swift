@@ -38,6 +38,18 @@ import Testing
         #expect(verdicts == [true, false, true, true, true])
     }
 
+    @Test func `the bodies of watches have a bound, and leave the memory for other bodies alone`() {
+        var bounds = HTTPBounds(connectionsMax: 8)
+        var (first, second) = (0, 0)
+        let verdicts = [
+            bounds.resize(watchBody: &first, to: HTTPBounds.watchBodyBytesMax),
+            bounds.resize(watchBody: &second, to: 1), bounds.resize(watchBody: &second, to: 0),
+            bounds.reserve(body: 1 << 20), bounds.resize(watchBody: &first, to: 0),
+            bounds.resize(watchBody: &second, to: 1),
+        ]
+        #expect(verdicts == [true, false, true, true, true, true])
+    }
+
     @Test func `a head has the present date and epoch, and no header of an earlier answer`() {
         var heads = ResponseHeads()
         let value = Response(.ok, type: "a/b", body: "abc", version: Version(7))

@@ -9,6 +9,8 @@ from .._values import Json, milliseconds
 
 # A node may close the connection of a larger request, which would leave the outcome unknown.
 _BODY_BYTES_MAX = 12 << 20
+# Proxies usually refuse headers from 8 KiB on.
+_HEADER_BYTES_MAX = 4 << 10
 _LOCK_METHODS = {Route.ACQUIRE: "POST", Route.RENEW: "PUT", Route.RELEASE: "DELETE"}
 _to_json = json.JSONEncoder(separators=(",", ":")).encode
 
@@ -35,7 +37,9 @@ class Encoder:
         elif request.route is Route.HEALTH:
             start = f"GET {self._prefix}/health/live?{_query(fields)}"
         elif request.route is Route.WATCH:
-            start = f"GET {self._prefix}/v1/watch/{_quoted(request.keyspace)}?{_query(fields)}"
+            if _has_long_position(attempt):
+                body = _to_json({"after": request.position})
+            start = f"{'POST' if body else 'GET'} {self._prefix}/v1/watch/{_quoted(request.keyspace)}?{_query(fields)}"
         else:
             path = f"/v1/lock/{_quoted(request.keyspace)}/{_quoted(request.lock)}"
             start = f"{_LOCK_METHODS[request.route]} {self._prefix}{path}?{_query(fields)}"
@@ -46,13 +50,17 @@ class Encoder:
         return f"{start} HTTP/1.1\r\n{headers}Content-Length: {len(body)}\r\n\r\n{body}".encode()
 
 
+def _has_long_position(attempt: Attempt) -> bool:
+    return len(attempt.request.position or "") > _HEADER_BYTES_MAX
+
+
 def _own_headers(attempt: Attempt) -> str:
     headers = ""
     if attempt.key:
         headers += f"Idempotency-Key: {attempt.key.text}\r\n"
     if attempt.epoch:
         headers += f"Tenon-Epoch: {attempt.epoch}\r\n"
-    if position := attempt.request.position:
+    if (position := attempt.request.position) and not _has_long_position(attempt):
         if not position.isprintable():
             raise ValueError("the position has a character that no position has")
         headers += f"Last-Event-ID: {position}\r\n"

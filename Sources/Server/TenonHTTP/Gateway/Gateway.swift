@@ -202,17 +202,22 @@ struct Gateway: Sendable {
         return request.resource != .operation && given[0] && (given[1] || given[2])
     }
 
+    /// Returns the JSON in the body of a request.
+    static func content(of request: AdmittedRequest) throws(Response) -> JSON {
+        do {
+            return try JSONParser.parse(request.body[...], valuesMax: valuesMax)
+        } catch {
+            throw .malformed("the body is not JSON: \(error)")
+        }
+    }
+
     private static func body(of request: AdmittedRequest) throws(Response) -> JSON {
         _ = try request.target.parameters(allowing: [])
         guard !request.head.headers.contains(where: { $0.name.lowercased().hasPrefix("if-") })
         else {
             throw .malformed("this path takes a condition in the body, not in a header")
         }
-        do {
-            return try JSONParser.parse(request.body[...], valuesMax: valuesMax)
-        } catch {
-            throw .malformed("the body is not JSON: \(error)")
-        }
+        return try content(of: request)
     }
 
     private static func members(ofKeyRequest request: AdmittedRequest) throws(Response)

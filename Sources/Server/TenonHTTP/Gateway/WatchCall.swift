@@ -16,8 +16,10 @@ struct WatchCall {
     init(_ admitted: AdmittedRequest) throws(Response) {
         var members = try admitted.target.members(
             allowing: ["key", "prefix", "from", "to", "after", "inOrder", "limit"])
-        // A reader that connects again repeats its URL, so the header replaces the parameter.
-        if let last = admitted.head.headers.first(name: "Last-Event-ID"), !last.isEmpty {
+        // A reader that connects again repeats its request, so the header replaces the others.
+        let header = admitted.head.headers.first(name: "Last-Event-ID") ?? ""
+        let posted = admitted.head.method == .POST ? try Self.position(in: admitted) : nil
+        if let last = header.isEmpty ? posted : header {
             members = members.filter { $0.name != "after" } + [.init("after", .string(last))]
         }
         do throws(InputError) {
@@ -25,6 +27,14 @@ struct WatchCall {
         } catch {
             throw .malformed(error.description)
         }
+    }
+
+    /// Returns the position in the body of a `POST`, which has space for thousands of tablets.
+    private static func position(in admitted: AdmittedRequest) throws(Response) -> String {
+        guard case .object(let members) = try Gateway.content(of: admitted), members.count == 1,
+            members[0].name == "after", case .string(let position) = members[0].value
+        else { throw .malformed(#"the body of a watch must be {"after":"POSITION"}"#) }
+        return position
     }
 
     /// Sends events until the watch ends. Returns the error that has ended it, or a success.

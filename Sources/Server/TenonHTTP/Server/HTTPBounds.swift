@@ -10,6 +10,9 @@ struct HTTPBounds {
     /// The largest size of the unsent events of all watches, in bytes. This bound is separate, so
     /// that slow readers cannot stop writes.
     static let eventBytesMax = 64 << 20
+    /// The largest size of the bodies of all running watches, in bytes. This bound is separate,
+    /// because a watch keeps its body for long.
+    static let watchBodyBytesMax = 64 << 20
     /// The largest size of all bodies and unsent answers together, in bytes.
     static let bytesMax = 64 << 20
     /// The size up to which an answer is sent in any case, in bytes.
@@ -26,6 +29,7 @@ struct HTTPBounds {
     private var useCount: UInt64 = 0
     private var running = Work.allCases.map { _ in 0 }
     private(set) var eventBytes = 0
+    private var watchBodyBytes = 0
     private var bytes = 0
     private(set) var inputBytes = 0
 
@@ -81,6 +85,15 @@ struct HTTPBounds {
     mutating func reserve(body count: Int) -> Bool {
         guard bytes + count <= Self.bytesMax else { return false }
         bytes += count
+        return true
+    }
+
+    /// Changes the size of the body of a connection's watch from `held` to `count`, unless it does
+    /// not fit.
+    mutating func resize(watchBody held: inout Int, to count: Int) -> Bool {
+        guard watchBodyBytes + count - held <= Self.watchBodyBytesMax else { return false }
+        watchBodyBytes += count - held
+        held = count
         return true
     }
 

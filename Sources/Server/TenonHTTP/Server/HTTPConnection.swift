@@ -51,6 +51,8 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
     private var lastHead: HTTPRequestHead?
     /// The bytes that ``HTTPBounds`` counts for the body of the current request.
     private var reservedBytes = 0
+    /// The size of the body while its watch runs. It then does not count in ``reservedBytes``.
+    private var watchBodyBytes = 0
     /// The bytes that ``HTTPBounds`` counts for the head, and for requests that were sent ahead.
     private var inputBytes = 0
     /// The principal whose login on this connection was recorded last.
@@ -194,6 +196,7 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
 
     private func releaseBody() {
         server.bounds.release(exchange(&reservedBytes, with: 0))
+        _ = server.bounds.resize(watchBody: &watchBodyBytes, to: 0)
         (body, request) = ([], nil)
         if context == nil { _ = server.bounds.resize(input: &inputBytes, to: 0) }
     }
@@ -211,6 +214,12 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
             case (.lock, .POST): .lock
             default: .data
             }
+        if work == .watch {
+            guard server.bounds.resize(watchBody: &watchBodyBytes, to: body.count) else {
+                return send(.busy("the node holds too many long positions of other watches"))
+            }
+            server.bounds.release(exchange(&reservedBytes, with: 0))
+        }
         guard server.bounds.begin(work) else {
             return send(.busy("\(server.bounds.runningMax(of: work)) such requests are running"))
         }
@@ -218,7 +227,7 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
         phase = .running
         if work == .data { return server.runInBatch(admitted.with(body), of: self) }
         if work == .watch { openStream(for: admitted.head) }
-        let task = server.run(admitted, as: work, of: self, into: stream)
+        let task = server.run(admitted.with(body), as: work, of: self, into: stream)
         if work != .observation { waitingTask = task }
     }
 

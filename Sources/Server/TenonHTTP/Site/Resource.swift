@@ -102,7 +102,7 @@ enum Resource: Hashable, Sendable {
         switch self {
         case .key: [.GET, .HEAD, .PUT, .DELETE]
         case .operation: [.POST]
-        case .watch: [.GET]
+        case .watch: [.GET, .POST]
         case .lock: [.POST, .PUT, .DELETE]
         default: [.GET, .HEAD]
         }
@@ -122,7 +122,7 @@ enum Resource: Hashable, Sendable {
     func bodyBytesMax(for method: HTTPMethod) -> Int {
         switch (self, method) {
         case (.operation, _): Limits.transactionBytesMax * 3 / 2
-        case (.key, .PUT): Limits.valueBytesMax
+        case (.key, .PUT), (.watch, .POST): Limits.valueBytesMax
         default: 0
         }
     }

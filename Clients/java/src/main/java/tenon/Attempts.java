@@ -111,12 +111,14 @@ final class Attempts {
 
   private Reply exchange(Node node, Request request, UUID key, long patience) throws Failure {
     long limit = (long) Math.ceil(patience * NODE_SHARE);
-    byte[] body = request.body == null ? new byte[0] : Json.encoded(request.body.with("timeoutMs", limit)).array;
+    boolean hasQuery = request.target.contains("?");
+    Json content = hasQuery ? request.body : request.body.with("timeoutMs", limit);
+    byte[] body = content == null ? new byte[0] : Json.encoded(content).array;
     if (body.length > BODY_BYTES_MAX) {
       throw Kind.TOO_LARGE.error("the request has " + body.length + " bytes, and may have " + BODY_BYTES_MAX);
     }
     String head = request.method + " " + node.endpoint.url.getRawPath() + request.target
-        + (request.body == null ? "timeoutMs=" + limit : "")
+        + (hasQuery ? "timeoutMs=" + limit : "")
         + " HTTP/1.1\r\nHost: " + node.endpoint.url.getRawAuthority()
         + "\r\nAuthorization: Bearer " + token + "\r\nContent-Type: application/json\r\n" + request.headers
         + (key == null ? "" : "Idempotency-Key: " + key + "\r\n")

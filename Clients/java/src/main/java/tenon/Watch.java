@@ -30,6 +30,8 @@ public final class Watch implements AutoCloseable {
   private static final int SILENCE_MILLIS_MAX = 10_000, PAUSE_MILLIS = 20;
   /** After each such silence, the watch checks whether its node has stalled. */
   private static final int CHECK_INTERVAL_MILLIS = 500;
+  /** Proxies usually refuse headers from 8 KiB on. */
+  private static final int HEADER_BYTES_MAX = 4 << 10;
 
   private final Calls calls;
   private final String target;
@@ -86,9 +88,7 @@ public final class Watch implements AutoCloseable {
     for (long deadline = 0; !isClosed; calls.transport().lifetime.pause(PAUSE_MILLIS)) {
       if (reply == null) {
         if (deadline == 0) deadline = calls.end();
-        String headers = position == null ? "" : "Last-Event-ID: " + position + "\r\n";
-        var request = new Request("GET", target, headers, null, false, 0);
-        reply = calls.transport().send(request, deadline, Transport.PATIENCE_MAX, () -> !isClosed);
+        reply = calls.transport().send(request(), deadline, Transport.PATIENCE_MAX, () -> !isClosed);
       }
       Json message = isClosed || Thread.currentThread().isInterrupted() ? new Json() : readEvent(reply);
       if (calls.transport().isOutdated(reply)) message = new Json();
@@ -102,6 +102,14 @@ public final class Watch implements AutoCloseable {
       if (message.has("error") && !TenonException.of(message, null).isPassing()) throw TenonException.of(message, null);
     }
     return null;
+  }
+
+  /** Returns the request that continues at the position. */
+  private Request request() {
+    if (position != null && position.length() > HEADER_BYTES_MAX) {
+      return new Request("POST", target, "", new Json().with("after", position), false, 0);
+    }
+    return new Request("GET", target, position == null ? "" : "Last-Event-ID: " + position + "\r\n", null, false, 0);
   }
 
   /** Returns an empty object if the stream breaks, or if its node stalls. Only an empty line completes an event. */
