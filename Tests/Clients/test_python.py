@@ -188,6 +188,20 @@ class Asyncio(OneNodeTest, unittest.IsolatedAsyncioTestCase):
             await self.client.close()
         self.assertEqual(versions, [version])
 
+    async def test_the_iterator_of_an_unopened_watch_continues_after_a_cancelled_wait(self) -> None:
+        before = await self.keys.put(self.key, "before")
+        await self.keys.put(self.key, "first")
+        events = aiter(self.keys.watch(tenon.Range.only(self.key), after=before))
+        await self.cancel_within(anext(events), b"first")
+        self.assertEqual((await anext(events)).changes[0].value, b"first")
+
+    async def test_a_break_ends_the_watch_that_async_for_has_opened(self) -> None:
+        before = await self.keys.put(self.key, "before")
+        await self.keys.put(self.key, "first")
+        async for _ in self.keys.watch(tenon.Range.only(self.key), after=before):
+            break
+        await until(lambda: self.front.connections == 0)
+
     async def test_the_first_answer_of_overlapping_reads_counts(self) -> None:
         has_stalled = threading.Event()
         may_answer = threading.Event()

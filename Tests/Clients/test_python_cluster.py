@@ -3,13 +3,17 @@
 import importlib
 import os
 import socket
+import subprocess
+import sys
 import tempfile
 import unittest
 import urllib.parse
 from pathlib import Path
 from unittest import mock
 
-from commands import free_port
+from cluster import TENON
+from commands import eventually, free_port, run
+from conductor import SOURCES
 from python_library import tenon
 
 testing = importlib.import_module(f"{tenon.__name__}.testing")
@@ -30,6 +34,16 @@ class LocalCluster(unittest.TestCase):
         url = urllib.parse.urlsplit(cluster.endpoints[0])
         self.assertRaises(ConnectionRefusedError, socket.create_connection, (url.hostname, url.port))
         self.assertEqual(list(self.folder.iterdir()), [])
+
+    def test_a_terminated_program_leaves_nothing(self) -> None:
+        program = "import sys, tenon.testing; tenon.testing.LocalCluster(); sys.stdin.read()"
+        environment = os.environ | {"PYTHONPATH": str(SOURCES["Python"]), "TMPDIR": str(self.folder)}
+        with subprocess.Popen([sys.executable, "-c", program], env=environment, stdin=subprocess.PIPE) as tests:
+            # The signal usually comes while the command still starts the node.
+            (data,) = eventually(lambda: list(self.folder.glob("*/.tenon")), what="the cluster starts")
+            self.addCleanup(run, TENON, "cluster", "stop", "--dir", data, status=None)
+            tests.terminate()
+        eventually(lambda: not list(self.folder.iterdir()), what="the cluster has ended")
 
     def test_a_failed_start_names_its_cause_and_leaves_nothing(self) -> None:
         self.assertRaisesRegex(testing.CommandFailed, "TENON_BINARY", testing.LocalCluster, binary=self.folder / "absent")

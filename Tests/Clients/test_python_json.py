@@ -6,7 +6,8 @@ import enum
 import hashlib
 import json
 import unittest
-from dataclasses import dataclass, field
+from collections.abc import Iterable
+from dataclasses import dataclass, field, make_dataclass
 from datetime import UTC, datetime
 from decimal import Decimal
 from typing import Literal, NewType
@@ -48,6 +49,31 @@ class Newer:
     def __post_init__(self) -> None:
         if not self.owner:
             raise ValueError("no owner")
+
+
+@dataclass
+class Deposit:
+    amount: int
+
+
+@dataclass
+class Withdrawal:
+    amount: int
+
+
+@dataclass
+class Cheque(Deposit):
+    number: int
+
+
+@dataclass
+class Debit:
+    side: Literal[Side.DEBIT]
+    booked: int = field(init=False, default=0)
+
+
+def boxed(kind: object, value: object) -> object:
+    return make_dataclass("Box", [("content", kind)])(value)
 
 
 LEG = Leg(Side.DEBIT, Decimal("0.10"))
@@ -99,6 +125,8 @@ class Values(unittest.TestCase):
             ('{"owner":""}', Newer, "no valid Newer"),
             ('{"owner":"a","tags":["secret"]}', Newer, r"Newer.tags\[0\] is none of"),
             ("[1,1.5]", list[int], r"\[1\] is no valid int"),
+            ('{"1":1,"01":2}', dict[int, int], "two keys"),
+            ("1800000000000", datetime, "no valid datetime"),
             ("true", int, "no int"),
             ("[1]", tuple[int, int], "1 items, not 2"),
             ("1e400", float, "no valid float"),
@@ -118,6 +146,37 @@ class Values(unittest.TestCase):
             self.assertRaises(ValueError, tenon.to_json, value)
         for value in {1}, Leg, {(1,): 1}, {1: 1, "1": 1}:
             self.assertRaises(TypeError, tenon.to_json, value)
+
+    def test_a_field_that_would_not_come_back_is_refused(self) -> None:
+        for kind, value in [
+            (Deposit | Withdrawal, Withdrawal(5)),
+            (dict[int, list[Deposit]], {10: [], 9: [Cheque(5, 1)]}),
+            (float | Decimal, Decimal("0.1")),
+            (datetime | int, 5),
+            (bytes | str, "text"),
+            (Decimal, "1.50"),
+            (Iterable[int], [1]),
+            ("Undefined", 1),
+        ]:
+            with self.subTest(kind), self.assertRaisesRegex(TypeError, "Box"):
+                tenon.to_json([boxed(kind, value)])
+
+    def test_a_field_can_have_a_wider_type_than_its_value(self) -> None:
+        for kind, value in [
+            (Debit | Deposit, Deposit(5)),
+            (object, [PAYMENT, 0.1]),
+            (dict[str, object], {"id": ID, "leg": LEG}),
+            (dict[int, list[Decimal]], {9: (1, 0.1), 10: []}),
+            (datetime, datetime(2027, 1, 1, microsecond=1, tzinfo=UTC)),
+        ]:
+            with self.subTest(kind):
+                self.assertEqual(tenon.to_json(boxed(kind, value)), tenon.to_json({"content": value}))
+
+    def test_a_field_outside_the_constructor_comes_back(self) -> None:
+        debit = Debit(Side.DEBIT)
+        debit.booked = 7
+        self.assertEqual(tenon.from_json(tenon.to_json(debit), Debit).booked, 7)
+        self.assertEqual(tenon.from_json('{"side":"DEBIT"}', Debit).booked, 0)
 
 
 class Receipts(OneNodeTest):
@@ -156,4 +215,16 @@ class Receipts(OneNodeTest):
     def test_a_result_that_would_not_come_back_is_not_committed(self) -> None:
         self.assertRaisesRegex(TypeError, "`returns`", self.keys.once, self.key, 1, lambda _: [Decimal("0.1")])
         self.assertRaises(tenon.MalformedValue, self.keys.once, self.key, 1, lambda _: "text", returns=Leg)
+        self.assertRaises(TypeError, self.keys.once, self.key, 1, lambda _: Withdrawal(5), returns=Deposit | Withdrawal)
         self.assertIsNone(self.keys.get(self.key))
+
+    def test_two_keys_of_a_result_are_not_merged(self) -> None:
+        self.assertRaisesRegex(TypeError, "two keys", self.keys.once, self.key, 1, lambda _: {1: "a", "1": "b"})
+
+    def test_a_withdrawal_does_not_repeat_a_deposit(self) -> None:
+        self.keys.once(self.key, boxed(Deposit | Withdrawal, Deposit(5)), lambda _: None)
+        self.assertRaises(TypeError, self.keys.once, self.key, boxed(Deposit | Withdrawal, Withdrawal(5)), self.fail)
+
+    def test_a_repetition_without_a_type_does_not_round_a_decimal(self) -> None:
+        self.keys.once(self.key, 1, lambda _: Decimal("12345678901234567.89"), returns=Decimal)
+        self.assertRaisesRegex(tenon.MalformedValue, "`returns`", self.keys.once, self.key, 1, self.fail)

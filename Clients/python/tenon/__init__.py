@@ -31,8 +31,8 @@ from ._errors import (
     TooLarge,
     Unavailable,
 )
+from ._json.faithful import to_json
 from ._json.reader import from_json
-from ._json.writer import to_json
 from ._tuples import Part, Stamp, pack, unpack
 from ._values import Condition, Data, Item, Page, Range
 

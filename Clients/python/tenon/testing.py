@@ -24,6 +24,8 @@ _PATIENT = "--timeout", f"{_CALL_SECONDS}s"
 _PRINCIPAL = "tests"
 # A temporary folder can be in memory, which a node refuses by default. Tests need only a small log.
 _SETTINGS = "--serve-option=allow-volatile", "--serve-option=segment-bytes=9MiB"
+# A signal such as SIGTERM ends Python without any cleanup. So a shell stops the cluster at the end of its input.
+_GUARD = 'read -r _; if [ -e .tenon/cluster.json ]; then "$1" cluster stop || exit; fi; rm -rf -- "$2"'
 
 
 class CommandFailed(Exception):
@@ -31,7 +33,10 @@ class CommandFailed(Exception):
 
 
 class LocalCluster:
-    """Real nodes on free ports of loopback, with their data in a temporary folder."""
+    """Real nodes on free ports of loopback, with their data in a temporary folder.
+
+    The nodes end with `stop`, or else soon after the program, even if a signal kills the program.
+    """
 
     def __init__(self, nodes: int = 1, *, binary: str | os.PathLike[str] | None = None) -> None:
         """Starts the nodes. A failed start leaves no process and no file.
@@ -42,7 +47,12 @@ class LocalCluster:
         self._numbers = itertools.count(1)
         self.folder = Path(tempfile.mkdtemp(prefix="tenon-tests-"))
         """The working directory of each command, which finds the cluster there."""
+        # Such variables could lead a command to a real cluster.
+        self._environment = {name: value for name, value in os.environ.items() if not name.startswith("TENON_")}
+        self._guard: subprocess.Popen[bytes] | None = None
+        self._lifeline: list[int] = []
         try:
+            self._start_guard()
             self.run("cluster", "start", "--nodes", str(nodes), "--base-port", "0", *_SETTINGS)
             self.run("access", "grant", _PRINCIPAL, "all-data", *_PATIENT)
             self.token = self.run("access", "token", "create", _PRINCIPAL, *_PATIENT)
@@ -77,13 +87,12 @@ class LocalCluster:
 
     def run(self, *words: str) -> str:
         """Runs a command as the admin, such as `run("cluster", "kill", "leader")`, and returns its output."""
-        # Such variables could lead the command to a real cluster.
-        environment = {name: value for name, value in os.environ.items() if not name.startswith("TENON_")}
         try:
             done = subprocess.run(
                 [self._binary, *words],
                 cwd=self.folder,
-                env=environment,
+                env=self._environment,
+                pass_fds=self._lifeline,
                 stdin=subprocess.DEVNULL,
                 capture_output=True,
                 encoding="utf-8",
@@ -103,6 +112,26 @@ class LocalCluster:
         if (self.folder / ".tenon/cluster.json").exists():
             self.run("cluster", "stop")
         shutil.rmtree(self.folder, ignore_errors=True)
+        if self._guard:
+            self._guard.kill()
+            self._guard.wait()
+        while self._lifeline:
+            os.close(self._lifeline.pop())
+
+    def _start_guard(self) -> None:
+        """Each command inherits the lifeline, so the guard also waits for a command that still starts nodes."""
+        reading, writing = os.pipe()
+        self._lifeline.append(writing)
+        with open(reading, "rb") as end:
+            self._guard = subprocess.Popen(
+                ["/bin/sh", "-c", _GUARD, "tenon-guard", self._binary, self.folder],
+                cwd=self.folder,
+                env=self._environment,
+                stdin=end,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
+                start_new_session=True,
+            )
 
     def __enter__(self) -> Self:
         return self

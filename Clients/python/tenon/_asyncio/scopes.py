@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import inspect
+import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable
 from types import TracebackType
 from typing import Any, Generic, Self, TypeVar
@@ -118,7 +119,25 @@ class Opening(Generic[Scope]):
 class OpeningWatch(Opening[AsyncWatch]):
     """A watch that `async for` opens, too."""
 
-    async def __aiter__(self) -> AsyncIterator[Event]:
-        async with await self as watch:
-            async for event in watch:
-                yield event
+    def __aiter__(self) -> AsyncIterator[Event]:
+        return _Events(self)
+
+
+class _Events:
+    """A generator would end with a cancelled `anext`, as if the watch were closed."""
+
+    def __init__(self, opening: OpeningWatch) -> None:
+        self._opening = opening
+        self._watch: AsyncWatch | None = None
+        self._mutex = asyncio.Lock()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> Event:
+        async with self._mutex:
+            if self._watch is None:
+                self._watch = await self._opening
+                # A loop that ends with `break` does not tell its iterator.
+                weakref.finalize(self, self._watch._follower.close)
+        return await anext(self._watch)

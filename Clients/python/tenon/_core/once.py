@@ -4,11 +4,12 @@ import base64
 import hashlib
 import json
 from collections.abc import Awaitable, Callable
+from decimal import Decimal
 from typing import Any, NoReturn
 
 from .._errors import KeyReused, MalformedValue
+from .._json.faithful import request_json, require_same, to_json
 from .._json.reader import converted, parsed
-from .._json.writer import request_json, to_json
 from .._values import Data, to_bytes
 from .calls import Calls
 from .closures import transact
@@ -35,21 +36,29 @@ async def once(
     async def run_once(run: Run) -> Any:
         (stored,) = await run.get_many([key])
         if stored:
-            receipt = stored.value
-        else:
-            fields = {"request": digest, "result": await work(run)}
-            receipt = _plain_json(fields) if returns is None else to_json(fields)
-            run.put(key, receipt, _RECEIPT_SECONDS if expires_in is None else expires_in)
+            return result_in(stored.value)
+        result = await work(run)
+        fields = {"request": digest, "result": result}
+        receipt = _plain_json(fields) if returns is None else to_json(fields)
+        run.put(key, receipt, _RECEIPT_SECONDS if expires_in is None else expires_in)
+        read = result_in(receipt)
+        if returns is not None:
+            require_same(result, read, "the result")
+        return read
+
+    def result_in(receipt: bytes) -> Any:
         try:
-            fields = json.loads(receipt) if returns is None else parsed(receipt)
+            fields = parsed(receipt)
             first = fields["request"]
-        except (ValueError, TypeError, KeyError, MalformedValue):
+        except (TypeError, KeyError, MalformedValue):
             raise MalformedValue(f"the value of {key!r} is no receipt") from None
         if first != digest and not _is_older_digest(first, request):
             raise KeyReused(f"another request has run under the key {key!r}", failed_key=to_bytes(key))
         if "result" not in fields:
             raise MalformedValue(f"the receipt of {key!r} has no result")
-        return fields["result"] if returns is None else converted(fields["result"], returns)
+        if returns is None:
+            return json.loads(receipt, parse_float=_exact_float)["result"]
+        return converted(fields["result"], returns)
 
     return await transact(calls, run_once)
 
@@ -69,7 +78,20 @@ def _is_older_digest(digest: object, request: object) -> bool:
 
 def _plain_json(fields: dict[str, object]) -> bytes:
     """Takes only the types that come back without a type: a Decimal would come back as a float."""
-    return json.dumps(fields, allow_nan=False, ensure_ascii=False, default=_refuse).encode()
+    text = json.dumps(fields, allow_nan=False, ensure_ascii=False, default=_refuse)
+    json.loads(text, object_pairs_hook=_require_distinct)
+    return text.encode()
+
+
+def _require_distinct(members: list[tuple[str, object]]) -> None:
+    if len(dict(members)) != len(members):
+        raise TypeError("two keys of a dict in the result have the same text")
+
+
+def _exact_float(text: str) -> float:
+    if Decimal(repr(float(text))) != Decimal(text):
+        raise MalformedValue("a float would round a number of the receipt: name the type of the result with `returns`")
+    return float(text)
 
 
 def _refuse(value: object) -> NoReturn:

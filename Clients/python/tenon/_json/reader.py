@@ -138,7 +138,8 @@ def _first_fit(part: object, kinds: tuple[Any, ...], place: str) -> object:
 
 def _choice(part: object, choices: tuple[object, ...], place: str) -> object:
     for choice in choices:
-        if choice == part and isinstance(choice, bool) == isinstance(part, bool):
+        plain = choice.value if isinstance(choice, enum.Enum) else choice
+        if plain == part and isinstance(plain, bool) == isinstance(part, bool):
             return choice
     raise MalformedValue(f"{place} is none of {choices}")
 
@@ -159,17 +160,24 @@ def _mapping(members: dict[str, object], kinds: tuple[Any, ...], place: str) -> 
     for name, member in members.items():
         key = _built(int, name, int, f"a key of {place}") if is_number else name
         values[_read(key, key_kind, f"a key of {place}")] = _read(member, value_kind, f"a member of {place}")
+    if len(values) != len(members):
+        raise MalformedValue(f"two keys of {place} have the same value")
     return values
 
 
 def _dataclass(members: dict[str, object], kind: type, place: str) -> object:
-    values = {}
+    arguments: dict[str, object] = {}
+    others: dict[str, object] = {}
     for field in dataclasses.fields(kind):
         has_default = field.default is not dataclasses.MISSING or field.default_factory is not dataclasses.MISSING
-        if field.init and (field.name in members or not has_default):
+        if field.name in members or (field.init and not has_default):
+            values = arguments if field.init else others
             inner = f"{kind.__name__}.{field.name}"
             values[field.name] = _read(members.get(field.name), _annotations(kind)[field.name], inner)
-    return _built(lambda fields: kind(**fields), values, kind, place)
+    instance = _built(lambda fields: kind(**fields), arguments, kind, place)
+    for name, value in others.items():
+        object.__setattr__(instance, name, value)  # The class can be frozen.
+    return instance
 
 
 @functools.lru_cache(maxsize=1024)

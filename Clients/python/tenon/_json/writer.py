@@ -19,25 +19,14 @@ _DEPTH_MAX = 200
 _plain = json.JSONEncoder(ensure_ascii=False, allow_nan=False).encode
 
 
-def to_json(value: object) -> bytes:
-    """Returns the JSON of a value, for any call that takes a value.
-
-    A value consists of dataclasses, dicts, lists, tuples, str, int, float, bool, None, Decimal, enums, UUID,
-    datetime and bytes. A decimal keeps its digits. A datetime is rounded to milliseconds.
-    """
-    return _Writer(is_request=False).text(value, depth=0).encode()
-
-
-def request_json(request: object) -> bytes:
-    """Returns the form of a request that is the same in all libraries."""
-    return _Writer(is_request=True).text(request, depth=0).encode()
-
-
 @dataclasses.dataclass(frozen=True)
-class _Writer:
+class Writer:
+    """Writes stored values, or the requests of `once`."""
+
     is_request: bool
 
     def text(self, value: object, depth: int) -> str:
+        """Returns the JSON of a value that lies `depth` levels deep."""
         if depth > _DEPTH_MAX:
             raise ValueError(f"the value is more than {_DEPTH_MAX} levels deep: check whether it contains itself")
         match value:
@@ -46,7 +35,7 @@ class _Writer:
             case list() | tuple():
                 return f"[{','.join([self.text(item, depth + 1) for item in value])}]"
             case dict():
-                return self._object(_named(value), depth)
+                return self._object(named(value), depth)
         if dataclasses.is_dataclass(value) and not isinstance(value, type):
             fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
             # Swift omits nil, so a new optional field changes no earlier request.
@@ -84,11 +73,12 @@ def _quoted(text: str) -> str:
     return _plain(text).replace("/", "\\/")
 
 
-def _named(members: dict[Any, object]) -> dict[str, object]:
-    named = {_name(key): value for key, value in members.items()}
-    if len(named) != len(members):
+def named(members: dict[Any, object]) -> dict[str, object]:
+    """Returns the members of a dict by their names in JSON."""
+    result = {_name(key): value for key, value in members.items()}
+    if len(result) != len(members):
         raise TypeError("two keys of a dict have the same text")
-    return named
+    return result
 
 
 def _name(key: object) -> str:

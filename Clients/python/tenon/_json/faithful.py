@@ -1,0 +1,68 @@
+"""Refuses values that a reader would get back as other values.
+
+JSON names no class. So in a field of the type `Deposit | Withdrawal`, a withdrawal would come back as a deposit.
+"""
+
+import dataclasses
+
+from .._errors import MalformedValue
+from .reader import from_json, parsed
+from .writer import Writer, named
+
+
+def to_json(value: object) -> bytes:
+    """Returns the JSON of a value, for any call that takes a value.
+
+    A value consists of dataclasses, dicts, lists, tuples, str, int, float, bool, None, Decimal, enums, UUID,
+    datetime and bytes. A decimal keeps its digits. A datetime is rounded to milliseconds.
+    Raises `TypeError` if `from_json` would refuse or change a field of a dataclass.
+    """
+    text = _stored(value)
+    _require_readable(value, text)
+    return text.encode()
+
+
+def request_json(request: object) -> bytes:
+    """Returns the form of a request that is the same in all libraries."""
+    text = Writer(is_request=True).text(request, depth=0)
+    # Otherwise two different requests could have one digest.
+    _require_readable(request)
+    return text.encode()
+
+
+def require_same(written: object, read: object, place: str) -> None:
+    """Raises `TypeError` unless `read`, which comes from the JSON of `written`, has the same classes and numbers."""
+    if isinstance(written, list | tuple) and isinstance(read, list | tuple):
+        for item, other in zip(written, read, strict=False):
+            require_same(item, other, f"an item of {place}")
+    elif isinstance(written, dict) and isinstance(read, dict):
+        # The reader keeps the order of the JSON, whose names are sorted.
+        for (_, member), other in zip(sorted(named(written).items()), read.values(), strict=False):
+            require_same(member, other, f"a member of {place}")
+    elif type(written) is not type(read):
+        # The type `object` reads the plain JSON.
+        if read != written and read != parsed(_stored(written)):
+            kinds = f"the type {type(written).__name__}, but would be read back as {type(read).__name__}"
+            raise TypeError(f"{place} has {kinds}: declare its exact type, or give each class a Literal field")
+    elif dataclasses.is_dataclass(written):
+        for field in dataclasses.fields(written):
+            inner = f"{type(written).__name__}.{field.name}"
+            require_same(getattr(written, field.name), getattr(read, field.name), inner)
+
+
+def _stored(value: object) -> str:
+    return Writer(is_request=False).text(value, depth=0)
+
+
+def _require_readable(value: object, text: str | None = None) -> None:
+    """Reads each outermost dataclass back. `text` is the JSON of the value, if the caller has it."""
+    if isinstance(value, list | tuple | dict):
+        for part in value.values() if isinstance(value, dict) else value:
+            _require_readable(part)
+    elif dataclasses.is_dataclass(value):
+        name = type(value).__name__
+        try:
+            read = from_json(text or _stored(value), type(value))
+        except (MalformedValue, NameError, TypeError) as cause:
+            raise TypeError(f"a {name} could not be read back from its JSON: {cause}") from cause
+        require_same(value, read, name)
