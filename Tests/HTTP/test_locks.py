@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import json
+import re
 import socket
 import subprocess
 from typing import Any
@@ -70,6 +71,25 @@ class Locks(ClusterTest):
             finally:
                 self.lock("DELETE", "own", f"holder={holder}")
             self.assertEqual(rival.result().status, 200)
+
+    def test_a_handover_costs_few_writes_with_many_waiters(self) -> None:
+        def writes() -> float:
+            texts = (self.ask("GET", "/metrics", node=node).body.decode() for node in self.cluster.origins)
+            series = re.findall(r"^tenon_requests_total{(.*)} (\S+)", "\n".join(texts), re.MULTILINE)
+            return sum(float(count) for labels, count in series if '"default"' in labels and re.search("put|txn", labels))
+
+        def take_turn(_: int) -> int:
+            return self.lock("DELETE", "busy", f"holder={self.lock('POST', 'busy', WAIT).json['holder']}").status
+
+        count, first, before = 40, self.lock("POST", "busy").json, writes()
+        with concurrent.futures.ThreadPoolExecutor(count) as pool:
+            statuses = pool.map(take_turn, range(count))
+            eventually(lambda: writes() - before >= count, what="each waiter has tried once")
+            self.lock("DELETE", "busy", f"holder={first['holder']}")
+            self.assertEqual(list(statuses), [200] * count)
+        # The metrics can lag behind the answers.
+        eventually(lambda: writes() - before >= 2 * count, what="the metrics count the handovers")
+        self.assertLess(writes() - before, 8 * count)
 
     def test_the_swift_client_and_http_exclude_each_other(self) -> None:
         def job(*options: str) -> subprocess.Popen[str]:
