@@ -53,7 +53,7 @@ class Packages(ClusterTest):
         self.pip("install", ROOT / "Clients/python", PYTEST)
         guide = (ROOT / "Docs/Guides/Python.md").read_text()
         (self.folder / "test_guide.py").write_text(re.search(r"(?s)```python\n(import pytest.*?)```", guide)[1])
-        (self.folder / "test_uses.py").write_text((HERE / "fixture_uses.py").read_text())
+        (self.folder / "test_uses.py").write_text((HERE / "application/fixture_uses.py").read_text())
         (temporary := self.folder / "tmp").mkdir()
         (self.folder / "venv/bin/tenon").symlink_to(TENON)
         environment = {"PATH": f"{self.folder}/venv/bin:{os.environ['PATH']}", "TMPDIR": str(temporary)}
