@@ -5,7 +5,6 @@ import concurrent.futures
 import contextlib
 import functools
 import json
-import re
 import ssl
 import tempfile
 from collections.abc import Callable, Iterable
@@ -39,6 +38,9 @@ def shared_node() -> HTTPCluster:
 class LibraryTest(ClusterTest):
     """Tests that run the same checks with both clients of Python, and with Java."""
 
+    passes_frames = False
+    """Whether the proxies of `proxy` let a library use frames. A subclass can repeat its tests with them."""
+
     def drivers(self, **environment: str) -> list[Driver]:
         return [self.enterContext(started(name, **environment)) for name in SOURCES]
 
@@ -56,7 +58,9 @@ class LibraryTest(ClusterTest):
     def proxy(
         self, fate: Callable[[bytes], bytes | None] = lambda _: None, tls: ssl.SSLContext | None = None, **place: Any
     ) -> Proxy:
-        return self.enterContext(contextlib.closing(Proxy(self.cluster.address("n1"), fate, tls, **place)))
+        proxy = self.enterContext(contextlib.closing(Proxy(self.cluster.address("n1"), fate, tls, **place)))
+        proxy.passes_frames = self.passes_frames
+        return proxy
 
     def assert_fails(self, answer: Any, error: str, outcome: str = "notApplied") -> None:
         self.assertIsInstance(answer, dict)
@@ -75,7 +79,7 @@ class LibraryTest(ClusterTest):
             proxy = self.proxy(next_fate)
             driver.connect(self.cluster, endpoints=[proxy.url])
             self.assert_fails(driver.ask("put", key="doubt", value="1"), error, outcome)
-            return [] if left else re.findall(rb"Idempotency-Key: (\S+)", bytes(proxy.requests))
+            return [] if left else proxy.idempotency_keys
 
         # A further timeout on a busy machine changes the outcome.
         return eventually(attempt, what=f"{driver.name} reports {error}, {outcome}", despite=(AssertionError,), pause=1)

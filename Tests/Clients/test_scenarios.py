@@ -8,6 +8,7 @@ from pathlib import Path
 
 from commands import eventually
 from conductor import SOURCES, DriverTest, Mismatch, Performance, scenarios
+from proxy import http_only
 
 LIBRARIES = "Swift", "Python", "asyncio", "Java"
 LOSE_ONE_IN = {"reliable": None, "lossy": 3, "silent": 1}
@@ -49,7 +50,16 @@ class Scenarios(DriverTest):
     def test_java(self) -> None:
         self.play_all("Java", other="Swift")
 
+    def test_python_behind_a_proxy_without_frames(self) -> None:
+        with http_only():
+            self.play(self.start("Python"), self.start("asyncio"), "lossy")
+
+    def test_java_behind_a_proxy_without_frames(self) -> None:
+        with http_only():
+            self.play(self.start("Java"), self.start("Python"), "lossy")
+
     def test_a_library_without_its_idempotency_key_fails(self) -> None:
+        self.enterContext(http_only())
         other = self.start("Swift")
         for name, source in SOURCES.items():
             copy = Path(shutil.copytree(source, Path(self.enterContext(tempfile.TemporaryDirectory()), name)))
