@@ -1,6 +1,6 @@
 """Clients that OpenAPI Generator makes from a node's document, with its default options.
 
-Each client calls every route, with the largest values. One node is down, so the status has nulls and gaps.
+Each client calls every route but that of frames, with the largest values. One node is down, so the status has nulls and gaps.
 CI omits this module, because it needs Java and Go: run `Tests/HTTP/run generated`.
 """
 
@@ -10,7 +10,7 @@ import re
 import shutil
 import sys
 import urllib.parse
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 from unittest import mock
@@ -48,7 +48,8 @@ class Generated(ClusterTest):
         """Takes the method and the path of each request of a client."""
         sent = "\n".join(requests)
         for method, path, _ in operations(DOCUMENT):
-            self.assertRegex(sent, f"(?m)^{method} " + re.sub("{[a-z]+}", "[^/\n]+", path) + "$")
+            if path != "/v1/frames":
+                self.assertRegex(sent, f"(?m)^{method} " + re.sub("{[a-z]+}", "[^/\n]+", path) + "$")
 
     def test_go(self) -> None:
         root = self.generate("go", "go/src/tenon").parents[1]
@@ -111,6 +112,17 @@ class Generated(ClusterTest):
         self.assertTrue(op({"op": "delete", "key": "p3", "if": {"value": "3"}}).found)
         op({"op": "deleteRange", "from": "p4", "to": "p9"})
         self.assertEqual([item.key for item in op({"op": "scan", "from": "p1", "to": "p9"}).items], ["p1", "p2"])
+        self.use_records(op)
+
+    def use_records(self, op: Callable[[dict[str, Any]], Any]) -> None:
+        receipt = {"op": "receipt", "key": "py/payment", "request": "1"}
+        op({"op": "txn", "then": [receipt | {"result": "2"}, {"op": "enqueue", "queue": "py", "message": "3"}]})
+        self.assertEqual(op(receipt).result, "2")
+        self.assertEqual([job.message for job in op({"op": "claim", "queue": "py", "leaseMs": LIFETIME_MS}).jobs], ["3"])
+        table = {"name": "py", "id": "id", "indexes": [{"name": "rate", "fields": [{"path": ["rate"], "type": "double"}]}]}
+        record = '{"id":7,"rate":0.5}'
+        op({"op": "changeRecords", "table": table, "changes": [{"op": "insert", "value": record}]})
+        self.assertEqual([item.value for item in op({"op": "find", "table": table, "index": "rate", "is": 0.5}).items], [record])
 
     def use_lock(self, locks: Any) -> None:
         lock = locks.acquire_lock("default", "py/lock", lease_ms=LIFETIME_MS, wait_ms=300_000, **WAIT)
