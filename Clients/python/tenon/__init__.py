@@ -23,6 +23,7 @@ from ._errors import (
     KeyReused,
     LockLost,
     MalformedValue,
+    NotUnique,
     Outcome,
     Overloaded,
     QuotaExceeded,
@@ -33,14 +34,17 @@ from ._errors import (
 )
 from ._json.faithful import to_json
 from ._json.reader import from_json
+from ._queues import FailedJob, Job, Queue
+from ._tables import Field, Found, Table
 from ._tuples import Part, Stamp, pack, unpack
 from ._values import Condition, Data, Item, Page, Range
 
 __all__ = [
     "AsyncClient", "AsyncKeyspace", "AsyncLock", "AsyncSnapshot", "AsyncTransaction", "AsyncWatch",
-    "Change", "Client", "Condition", "ConditionFailed", "Conflict", "Data", "Delete",
-    "DeleteRange", "Denied", "DiskFull", "Event", "HistoryGone", "Invalid", "Item", "KeyReused",
-    "Keyspace", "Lock", "LockLost", "MalformedValue", "Outcome", "Overloaded", "Page", "Part",
-    "Put", "QuotaExceeded", "Range", "SessionExpired", "Snapshot", "Stamp", "TenonError",
-    "TooLarge", "Transaction", "Unavailable", "Watch", "from_json", "pack", "to_json", "unpack",
+    "Change", "Client", "Condition", "ConditionFailed", "Conflict", "Data", "Delete", "DeleteRange",
+    "Denied", "DiskFull", "Event", "FailedJob", "Field", "Found", "HistoryGone", "Invalid", "Item",
+    "Job", "KeyReused", "Keyspace", "Lock", "LockLost", "MalformedValue", "NotUnique", "Outcome",
+    "Overloaded", "Page", "Part", "Put", "Queue", "QuotaExceeded", "Range", "SessionExpired",
+    "Snapshot", "Stamp", "Table", "TenonError", "TooLarge", "Transaction", "Unavailable", "Watch",
+    "from_json", "pack", "to_json", "unpack",
 ]  # fmt: skip

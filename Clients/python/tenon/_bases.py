@@ -1,8 +1,12 @@
 """The calls that never wait, which are the same in both clients."""
 
+from datetime import datetime
+
+from ._core import queues
 from ._core.lock import Holding
 from ._core.run import Run
 from ._core.watch import Follower
+from ._queues import Message, Queue
 from ._values import INT_MAX, INT_MIN, Data, addition_json, step_json, to_base64
 
 
@@ -44,7 +48,7 @@ class BaseTransaction:
 
     def put(self, key: Data, value: Data, *, expires_in: float | None = None) -> None:
         """Sets the value of a key. The cluster deletes the value after `expires_in`."""
-        self._run.put(key, value, expires_in)
+        self._run.write(step_json("put", key, expires_in, value64=to_base64(value)))
 
     def delete(self, key: Data) -> None:
         """Deletes a key."""
@@ -63,6 +67,7 @@ class BaseTransaction:
         """Adds to a decimal number without reading it, so other additions cause no new run.
 
         If the sum would leave its bounds, the transaction raises `ConditionFailed`.
+        If the value is no whole number, it raises `MalformedValue`.
         The TTL of the sum is as in `Keyspace.add`.
         """
         self._run.write(addition_json(key, amount, (minimum, maximum), expires_in, keep_expiry))
@@ -74,6 +79,12 @@ class BaseTransaction:
     def append(self, prefix: Data, value: Data) -> None:
         """Stores a value under a new key, in the order of commits. The run cannot read it."""
         self._run.write({"op": "append", "prefix64": to_base64(prefix), "value64": to_base64(value)})
+
+    def enqueue(
+        self, queue: Queue[Message], message: Message, *, due: datetime | None = None, after: float | None = None
+    ) -> None:
+        """Adds a message to a queue. No worker gets it before `due`, or before `after` has passed since the commit."""
+        queues.enqueue(self._run, queue, message, due, after)
 
     def require(self, lock: BaseLock) -> None:
         """Lets the transaction raise `LockLost` unless this lock of its keyspace is still held."""

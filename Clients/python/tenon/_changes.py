@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from ._values import Json, Range, bytes_in
+from ._values import Json, Range, bytes_in, range_in
 
 
 @dataclass(frozen=True)
@@ -49,5 +49,4 @@ def change_in(change: Json) -> Change:
         return Put(bytes_in(change, "key"), bytes_in(change, "value"))
     if change["op"] == "delete":
         return Delete(bytes_in(change, "key"))
-    has_end = change.get("to", change.get("to64")) is not None
-    return DeleteRange(Range(bytes_in(change, "from"), bytes_in(change, "to") if has_end else None))
+    return DeleteRange(range_in(change))

@@ -29,7 +29,7 @@ class TenonError(Exception):
         super().__init__(message)
         self.outcome = outcome
         self.failed_key = failed_key
-        """The key whose condition, bound, lock or receipt has stopped the write."""
+        """The key whose condition, bound, lock, receipt or index has stopped the write."""
         self.current = current
         """After `ConditionFailed`, the content of `failed_key`; None if the key had no value."""
 
@@ -55,7 +55,7 @@ class Conflict(TenonError):
 
 
 class LockLost(TenonError):
-    """The lock has expired or was deleted. Another process may have it now."""
+    """The lock or the lease of a job has expired or was deleted. Another process may have it now."""
 
 
 class Invalid(TenonError):
@@ -83,11 +83,15 @@ class HistoryGone(TenonError):
 
 
 class MalformedValue(TenonError):
-    """The bytes are not the tuple or the receipt that the call expects."""
+    """The bytes are not the tuple, the whole number, the JSON or the receipt that the call expects."""
 
 
 class KeyReused(TenonError):
     """Another request has already run under the key of `Keyspace.once`."""
+
+
+class NotUnique(TenonError):
+    """Another record has the same ID, or the same value in a unique index."""
 
 
 class Denied(TenonError):

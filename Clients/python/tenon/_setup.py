@@ -6,12 +6,13 @@ from collections.abc import Callable, Sequence
 from . import _endpoints
 from ._core.runtime import Runtime
 from ._core.sender import Parts, Sender
-from ._http.link import HttpLink
+from ._frames.link import FramesLink, NewChannel
 from ._http.tls import File, TlsFiles
 
 
 def new_sender(
     new_runtime: Callable[[], Runtime],
+    new_channel: NewChannel,
     endpoints: Sequence[str],
     token: str,
     ca: File | None,
@@ -24,4 +25,4 @@ def new_sender(
     token = token.strip()
     if not (token.isascii() and token.isprintable()):
         raise ValueError("the token has a character that no token has")
-    return Sender(Parts(checked, new_runtime, functools.partial(HttpLink, token, tls)))
+    return Sender(Parts(checked, new_runtime, functools.partial(FramesLink, new_channel, token, tls)))

@@ -1,14 +1,15 @@
 """Keys, values, ranges and conditions, and their forms in JSON."""
 
-import base64
+import binascii
+import contextlib
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, Self, TypeAlias, TypeVar, overload
 
-from ._errors import KINDS, ConditionFailed, Outcome, TenonError
+from ._errors import KINDS, ConditionFailed, KeyReused, MalformedValue, Outcome, TenonError
 from ._json.reader import from_json
-from ._tuples import Part, pack
+from ._tuples import Part, pack, unpack
 
 Data: TypeAlias = str | bytes | tuple[Part, ...]
 """A key or a value. Text is stored as UTF-8, and a tuple as the bytes of `pack`."""
@@ -39,13 +40,26 @@ def to_keys(keys: Iterable[Data]) -> list[bytes]:
 
 def to_base64(data: Data) -> str:
     """Returns the form of bytes in a request."""
-    return base64.b64encode(to_bytes(data)).decode()
+    return binascii.b2a_base64(to_bytes(data), newline=False).decode()
 
 
 def bytes_in(answer: Json, name: str) -> bytes:
     """Returns a field that is text, or base64 under the name with the suffix 64."""
     text: str | None = answer.get(name)
-    return base64.b64decode(answer[name + "64"]) if text is None else text.encode()
+    return binascii.a2b_base64(answer[name + "64"]) if text is None else text.encode()
+
+
+def has_bytes(answer: Json, name: str) -> bool:
+    """Whether `bytes_in` finds a field."""
+    return answer.get(name + "64") is not None or answer.get(name) is not None
+
+
+def described(key: bytes) -> str:
+    """Returns a key for a message: as a tuple if it begins like one, and otherwise as bytes."""
+    if key < b" ":
+        with contextlib.suppress(MalformedValue):
+            return repr(unpack(key))
+    return repr(key)
 
 
 def milliseconds(seconds: float) -> int:
@@ -142,6 +156,12 @@ def range_json(keys: Range) -> Json:
     return {"from64": to_base64(keys.start)} | end
 
 
+def range_in(fields: Json) -> Range:
+    """Returns the range with the fields `from` and `to`."""
+    start = bytes_in(fields, "from") if has_bytes(fields, "from") else b""
+    return Range(start, bytes_in(fields, "to") if has_bytes(fields, "to") else None)
+
+
 def step_json(op: str, key: Data, expires_in: float | None = None, **fields: object) -> Json:
     """Returns an operation on one key, as a request or as a step."""
     lifetime = {} if expires_in is None else {"expiresInMs": milliseconds(expires_in)}
@@ -165,10 +185,10 @@ def error_in(answer: Json, request: Json | None = None) -> TenonError:
     """Returns the error of a failed request."""
     outcome = Outcome.NOT_APPLIED if answer.get("outcome") == "notApplied" else Outcome.UNKNOWN
     kind, message = KINDS.get(answer.get("error", ""), TenonError), answer.get("message", "")
-    if kind is ConditionFailed and request and "key64" in request:
+    if kind in (ConditionFailed, KeyReused, MalformedValue) and request and "key64" in request:
         key = bytes_in(request, "key")
         return kind(message, outcome, key, item_in(answer, key))
-    return kind(message, outcome)
+    return kind(message, outcome, bytes_in(answer, "key") if has_bytes(answer, "key") else None)
 
 
 def merged(ranges: list[Range]) -> list[Range]:

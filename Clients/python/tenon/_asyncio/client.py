@@ -6,15 +6,19 @@ import dataclasses
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from typing import Any, Self, TypeVar
 
-from .._core import closures, lock, once, writes
+from .._core import closures, lock, once, queues, tables, writes
 from .._core.calls import Calls
+from .._core.consumer import Consumer
 from .._core.reads import Reads, Scan
 from .._core.watch import Follower
 from .._http.tls import File
+from .._queues import FailedJob, Job, Message, Queue
 from .._setup import new_sender
+from .._tables import Found, Record, Table
 from .._values import ALL, INT_MAX, INT_MIN, Condition, Data, Item, Page, Range
+from .channel import LoopChannel
 from .runtime import Tasks
-from .scopes import AsyncLock, AsyncTransaction, AsyncWatch, Opening, OpeningWatch, for_core
+from .scopes import AsyncLock, AsyncTransaction, AsyncWatch, Opening, OpeningWatch, for_core, handler_for_core
 
 Result = TypeVar("Result")
 
@@ -28,8 +32,7 @@ class AsyncReader:
 
     async def get(self, key: Data) -> Item | None:
         """Reads a key. Returns None if the key has no value."""
-        (item,) = await self._reads.get_many([key])
-        return item
+        return await self._reads.get(key)
 
     async def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
         """Reads several keys at one instant, like `Keyspace.get_many`."""
@@ -42,6 +45,29 @@ class AsyncReader:
     def scan(self, keys: Range = ALL, *, limit: int | None = None, reverse: bool = False) -> AsyncIterator[Item]:
         """Yields the items of a range to `async for`, like `Keyspace.scan`."""
         return _Items(self._reads.scan(keys, limit, reverse))
+
+    async def get_from(self, table: Table[Record], id: object) -> Record | None:
+        """Reads a record. Returns None if the table has none with this ID."""
+        return (await self.get_many_from(table, [id]))[0]
+
+    async def get_many_from(self, table: Table[Record], ids: Iterable[object]) -> list[Record | None]:
+        """Reads several records with one request."""
+        return await tables.get_many(self._reads, table, ids)
+
+    async def find(
+        self,
+        table: Table[Record],
+        index: str,
+        *values: object,
+        start: object = None,
+        end: object = None,
+        limit: int | None = None,
+        after: str | None = None,
+        reverse: bool = False,
+    ) -> Found[Record]:
+        """Searches by an index, like `Keyspace.find`."""
+        search = tables.Search(index, values, start, end, limit, after, reverse)
+        return await tables.find(self._reads, table, search)
 
 
 class _Items:
@@ -123,9 +149,43 @@ class AsyncKeyspace(AsyncReader):
         *,
         expires_in: float | None = None,
         returns: object = None,
+        keeps_decline: bool = False,
     ) -> Any:
         """Runs a transaction once for a business key, like `Keyspace.once`. A cancelled call can be repeated."""
-        return await once.once(self._calls, key, request, for_core(work), expires_in, returns)
+        return await once.Once(self._calls, key, request, expires_in, returns).run(for_core(work), keeps_decline)
+
+    async def build_indexes(self, table: Table[Any]) -> None:
+        """Adds the missing entries of all indexes, after a new declaration or an import. The table stays in use."""
+        await tables.build_indexes(self._calls, table)
+
+    async def drop_index(self, table: Table[Any], index: str) -> None:
+        """Removes an index with its entries."""
+        await tables.drop_index(self._calls, table, index)
+
+    async def consume(
+        self,
+        queue: Queue[Message],
+        handler: Callable[[Job[Message]], Awaitable[object]],
+        *,
+        workers: int = 1,
+        lease: float = 30,
+        stop: asyncio.Event | None = None,
+        grace: float = 5,
+    ) -> None:
+        """Passes messages to an async handler, like `Keyspace.consume`.
+
+        After the grace, running handlers are cancelled. If the calling task is cancelled, they get no grace.
+        """
+        consumer = Consumer(self._calls, queue, handler_for_core(handler), workers, lease, grace)
+        await consumer.run(stop.is_set if stop else lambda: False, cancels_at_once=True)
+
+    async def failed_jobs(self, queue: Queue[Any], *, limit: int | None = None) -> list[FailedJob]:
+        """Returns the messages whose attempts are used up, the oldest first."""
+        return await queues.failed_jobs(self._calls, queue, limit)
+
+    async def retry(self, queue: Queue[Any], job: FailedJob) -> None:
+        """Gives a failed message all its attempts again, unless it is gone. It keeps its ID."""
+        await queues.retry(self._calls, queue, job)
 
     async def snapshot(self, *ranges: Range) -> AsyncSnapshot:
         """Returns a snapshot with all acknowledged writes to the ranges, by default to all keys."""
@@ -171,7 +231,7 @@ class AsyncClient:
 
         So for a name with `http://` beyond loopback, `async with` raises the `ValueError`, and a call `Unavailable`.
         """
-        self._sender = new_sender(Tasks, endpoints, token, ca, certificate, allow_plain_http)
+        self._sender = new_sender(Tasks, LoopChannel, endpoints, token, ca, certificate, allow_plain_http)
         self._timeout = timeout
 
     def keyspace(self, name: str) -> AsyncKeyspace:
@@ -179,7 +239,7 @@ class AsyncClient:
         return AsyncKeyspace(Reads(Calls(self._sender, name, self._timeout)))
 
     async def close(self) -> None:
-        """Ends the client's watches, running calls, tasks and connections, like `Client.close`."""
+        """Ends the client's consumers, watches, running calls, tasks and connections, like `Client.close`."""
         await self._sender.here().lifetime.end()
 
     async def __aenter__(self) -> Self:

@@ -3,11 +3,12 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import math
 import threading
 
 from .. import _endpoints
 from .._core.link import Address, Endpoint
-from .._core.runtime import Work
+from .._core.runtime import Started, Work
 
 
 def _settle(waiter: asyncio.Future[bool], result: bool) -> None:
@@ -17,6 +18,8 @@ def _settle(waiter: asyncio.Future[bool], result: bool) -> None:
 
 async def _is_woken(waiter: asyncio.Future[bool], seconds: float) -> bool:
     """Returns False after `seconds`. It cancels no task, so a cancellation always comes from the application."""
+    if seconds == math.inf:
+        return await waiter
     timer = waiter.get_loop().call_later(seconds, _settle, waiter, False)
     try:
         return await waiter
@@ -55,10 +58,13 @@ class Tasks:
     def alarm(self) -> _Alarm:
         return _Alarm()
 
-    def start(self, name: str, work: Work, *, is_brief: bool) -> None:
+    def start(self, name: str, work: Work, *, is_brief: bool) -> Started:
         task = asyncio.get_running_loop().create_task(work(), name=name)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+        end = _Alarm()
+        task.add_done_callback(lambda _: end.ring())
+        return Started(end, task.cancel)
 
     async def join(self) -> None:
         if tasks := [task for task in self._tasks if task.get_loop() is asyncio.get_running_loop()]:

@@ -10,8 +10,11 @@ from typing import Any, Generic, Self, TypeVar
 
 from .._bases import BaseLock, BaseTransaction, BaseWatch
 from .._changes import Event
+from .._core import queues, tables
 from .._core.run import Run
 from .._core.watch import Follower
+from .._queues import Job, Message
+from .._tables import Found, Record, Table
 from .._values import ALL, Data, Item, Range
 
 Result = TypeVar("Result")
@@ -19,7 +22,10 @@ Scope = TypeVar("Scope", bound=contextlib.AbstractAsyncContextManager[Any, None]
 
 
 class AsyncTransaction(BaseTransaction):
-    """Like `Transaction`. Reads are awaited, and can overlap. Writes are kept for the commit, so they need no await."""
+    """Like `Transaction`. Calls that read are awaited, and can overlap. This includes the writes of tables.
+
+    The other writes are kept for the commit, so they need no await.
+    """
 
     async def get(self, key: Data) -> Item | None:
         """Reads a key. Returns None if the key has no value."""
@@ -34,6 +40,45 @@ class AsyncTransaction(BaseTransaction):
         """Reads a range in order, like `Transaction.scan`."""
         return await self._run.scan(keys, limit, reverse)
 
+    async def get_from(self, table: Table[Record], id: object) -> Record | None:
+        """Reads a record. Returns None if the table has none with this ID."""
+        return (await self.get_many_from(table, [id]))[0]
+
+    async def get_many_from(self, table: Table[Record], ids: Iterable[object]) -> list[Record | None]:
+        """Reads several records with one request."""
+        return await tables.get_many(self._run, table, ids)
+
+    async def find(
+        self,
+        table: Table[Record],
+        index: str,
+        *values: object,
+        start: object = None,
+        end: object = None,
+        limit: int | None = None,
+        after: str | None = None,
+        reverse: bool = False,
+    ) -> Found[Record]:
+        """Searches like `Keyspace.find`. If another client changes the result, the function runs again."""
+        search = tables.Search(index, values, start, end, limit, after, reverse)
+        return await tables.find_within(self._run, table, search)
+
+    async def insert_into(self, table: Table[Record], *records: Record) -> None:
+        """Stores new records. Raises `NotUnique` if an ID or a unique value is in use."""
+        await tables.insert(self._run, table, records)
+
+    async def put_into(self, table: Table[Record], *records: Record) -> None:
+        """Stores or replaces records. A dataclass keeps the stored fields that it lacks, but a dict does not."""
+        await tables.put(self._run, table, records)
+
+    async def delete_from(self, table: Table[Any], *ids: object) -> None:
+        """Deletes the records with these IDs, if they exist."""
+        await tables.delete(self._run, table, ids)
+
+    async def finish(self, job: Job[Any]) -> None:
+        """Deletes a job together with the other writes, so they happen exactly once. Raises `LockLost` if it is gone."""
+        await queues.finish(self._run, job)
+
 
 def for_core(work: Callable[[AsyncTransaction], Awaitable[Result]]) -> Callable[[Run], Awaitable[Result]]:
     """Returns an application's function in the form that the core calls."""
@@ -44,6 +89,22 @@ def for_core(work: Callable[[AsyncTransaction], Awaitable[Result]]) -> Callable[
         if not inspect.isawaitable(running):
             raise TypeError("the function of an AsyncClient's transaction must be async")
         return await running
+
+    return call
+
+
+def handler_for_core(handler: Callable[[Job[Message]], Awaitable[object]]) -> Callable[[Job[Message]], Awaitable[None]]:
+    """Returns a handler whose job fails, instead of its consumer, if it awaits something that was cancelled."""
+
+    async def call(job: Job[Message]) -> None:
+        try:
+            running = handler(job)
+            if inspect.isawaitable(running):
+                await running
+        except asyncio.CancelledError as cause:
+            if (task := asyncio.current_task()) and task.cancelling():
+                raise
+            raise RuntimeError("the handler has awaited a cancelled task") from cause
 
     return call
 

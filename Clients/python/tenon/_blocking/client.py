@@ -1,18 +1,23 @@
 """The blocking client and its keyspaces."""
 
 import dataclasses
+import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, Self, TypeVar
 
-from .._core import closures, lock, once, writes
+from .._core import closures, lock, once, queues, tables, writes
 from .._core.calls import Calls
+from .._core.consumer import Consumer
 from .._core.reads import Reads, Scan
 from .._core.watch import Follower
 from .._http.tls import File
+from .._queues import FailedJob, Job, Message, Queue
 from .._setup import new_sender
+from .._tables import Found, Record, Table
 from .._values import ALL, INT_MAX, INT_MIN, Condition, Data, Item, Page, Range
+from .channel import ThreadChannel
 from .runtime import Threads, finish
-from .scopes import Lock, Transaction, Watch, for_core
+from .scopes import Lock, Transaction, Watch, for_core, handler_for_core
 
 Result = TypeVar("Result")
 
@@ -26,7 +31,7 @@ class Reader:
 
     def get(self, key: Data) -> Item | None:
         """Reads a key. Returns None if the key has no value."""
-        return self.get_many([key])[0]
+        return finish(self._reads.get(key))
 
     def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
         """Reads several keys at one instant. Their values may have 8 MiB together."""
@@ -42,6 +47,34 @@ class Reader:
         It reads each page when the loop needs it. After a long pause of the loop, it raises `HistoryGone`.
         """
         return _items(self._reads.scan(keys, limit, reverse))
+
+    def get_from(self, table: Table[Record], id: object) -> Record | None:
+        """Reads a record. Returns None if the table has none with this ID."""
+        return self.get_many_from(table, [id])[0]
+
+    def get_many_from(self, table: Table[Record], ids: Iterable[object]) -> list[Record | None]:
+        """Reads several records with one request."""
+        return finish(tables.get_many(self._reads, table, ids))
+
+    def find(
+        self,
+        table: Table[Record],
+        index: str,
+        *values: object,
+        start: object = None,
+        end: object = None,
+        limit: int | None = None,
+        after: str | None = None,
+        reverse: bool = False,
+    ) -> Found[Record]:
+        """Returns the records that have `values` in an index, or whose values lie from `start` up to before `end`.
+
+        The order is that of the values, and then of the IDs. For several fields, `start` and `end` are tuples,
+        which can be shorter. `after` is the `next` of an earlier result.
+        Outside a snapshot, a search for more than 1,000 records sees several instants.
+        """
+        search = tables.Search(index, values, start, end, limit, after, reverse)
+        return finish(tables.find(self._reads, table, search))
 
 
 def _items(scan: Scan) -> Iterator[Item]:
@@ -86,7 +119,7 @@ class Keyspace(Reader):
         """Adds to a decimal number, and returns the sum. A key without a value counts as 0.
 
         The sum keeps the TTL of the value. `expires_in` counts for a value without one, or without `keep_expiry`.
-        Raises `ConditionFailed` if the value is no number, or if the sum would leave its bounds.
+        Raises `ConditionFailed` if the sum would leave its bounds, and `MalformedValue` if the value is no whole number.
         """
         return finish(writes.add(self._calls, key, amount, (minimum, maximum), expires_in, keep_expiry))
 
@@ -115,6 +148,7 @@ class Keyspace(Reader):
         *,
         expires_in: float | None = None,
         returns: object = None,
+        keeps_decline: bool = False,
     ) -> Any:
         """Runs a transaction, unless one was committed under the business key `key`.
 
@@ -125,8 +159,54 @@ class Keyspace(Reader):
         `from_json`. Without it, the result consists of dicts, lists, str, int, float, bool and None.
 
         The key is deleted after `expires_in`, or else after a hundred years. No default TTL shortens this.
+
+        If a bound of an addition fails, the key stays unused. With `keeps_decline`, it stores the decline instead,
+        and each repetition raises the same `ConditionFailed`.
         """
-        return finish(once.once(self._calls, key, request, for_core(work), expires_in, returns))
+        return finish(once.Once(self._calls, key, request, expires_in, returns).run(for_core(work), keeps_decline))
+
+    def build_indexes(self, table: Table[Any]) -> None:
+        """Adds the missing entries of all indexes, after a new declaration or an import. The table stays in use."""
+        finish(tables.build_indexes(self._calls, table))
+
+    def drop_index(self, table: Table[Any], index: str) -> None:
+        """Removes an index with its entries."""
+        finish(tables.drop_index(self._calls, table, index))
+
+    def consume(
+        self,
+        queue: Queue[Message],
+        handler: Callable[[Job[Message]], object],
+        *,
+        workers: int = 1,
+        lease: float = 30,
+        stop: threading.Event | None = None,
+        grace: float = 5,
+    ) -> None:
+        """Passes each message of a queue to `handler` at least once, until `stop`, `close` or an interrupt.
+
+        If the handler returns, the message is deleted. If it raises an exception, or its process dies, the
+        message gets a further attempt. The call continues through outages.
+
+        Args:
+            queue: The queue. Any number of processes can consume it.
+            handler: The work for one job.
+            workers: The number of threads. A single worker gets the first attempts in the order of their commits.
+            lease: The time after which another worker may take the job of a silent worker.
+                While a handler runs, its lease is extended, for at most an hour.
+            stop: An event that ends the call.
+            grace: The time that running handlers get at the end. Then their jobs go back, and keep their attempts.
+        """
+        consumer = Consumer(self._calls, queue, handler_for_core(handler), workers, lease, grace)
+        finish(consumer.run(stop.is_set if stop else lambda: False, cancels_at_once=False))
+
+    def failed_jobs(self, queue: Queue[Any], *, limit: int | None = None) -> list[FailedJob]:
+        """Returns the messages whose attempts are used up, the oldest first."""
+        return finish(queues.failed_jobs(self._calls, queue, limit))
+
+    def retry(self, queue: Queue[Any], job: FailedJob) -> None:
+        """Gives a failed message all its attempts again, unless it is gone. It keeps its ID."""
+        finish(queues.retry(self._calls, queue, job))
 
     def snapshot(self, *ranges: Range) -> Snapshot:
         """Returns a snapshot with all acknowledged writes to the ranges, by default to all keys."""
@@ -176,7 +256,7 @@ class Client:
             timeout: The longest time for a call with all its attempts, in seconds.
             allow_plain_http: Whether `http://` may carry the token beyond loopback, such as to a proxy.
         """
-        self._sender = new_sender(Threads, endpoints, token, ca, certificate, allow_plain_http)
+        self._sender = new_sender(Threads, ThreadChannel, endpoints, token, ca, certificate, allow_plain_http)
         self._timeout = timeout
         finish(self._sender.check_names(timeout))
 
@@ -185,7 +265,7 @@ class Client:
         return Keyspace(Reads(Calls(self._sender, name, self._timeout)))
 
     def close(self) -> None:
-        """Ends the client's watches, running calls, threads and connections.
+        """Ends the client's consumers, watches, running calls, threads and connections.
 
         A lock is no longer renewed, and stays taken until its lease ends. So release locks first.
         """

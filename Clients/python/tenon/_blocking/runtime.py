@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 
 from .. import _endpoints
 from .._core.link import Address, Endpoint
-from .._core.runtime import Work
+from .._core.runtime import Started, Work
 
 Result = TypeVar("Result")
 # Nothing can interrupt a thread that looks up a name.
@@ -54,6 +54,21 @@ class _Alarm:
             return not self._changed.wait_for(lambda: self._has_rung, min(seconds, threading.TIMEOUT_MAX))
 
 
+class Poller:
+    """Waits for a socket, in one thread at a time."""
+
+    def __init__(self, descriptor: int, *, for_reading: bool, for_writing: bool) -> None:
+        self._lists = [descriptor] * for_reading, [descriptor] * for_writing, [descriptor]
+        # Windows has only `select`, which elsewhere fails for descriptors from 1,024 on.
+        self._poll = select.poll() if hasattr(select, "poll") else None
+        if self._poll:
+            self._poll.register(descriptor, select.POLLIN * for_reading | select.POLLOUT * for_writing)
+
+    def wait(self, seconds: float) -> bool:
+        """Returns False after `seconds`."""
+        return bool(self._poll.poll(seconds * 1000)) if self._poll else any(select.select(*self._lists, seconds))
+
+
 class Threads:
     """The `Runtime` of the blocking client."""
 
@@ -64,8 +79,16 @@ class Threads:
     def alarm(self) -> _Alarm:
         return _Alarm()
 
-    def start(self, name: str, work: Work, *, is_brief: bool) -> None:
-        thread = threading.Thread(target=lambda: finish(work()), name=name, daemon=True)
+    def start(self, name: str, work: Work, *, is_brief: bool) -> Started:
+        end = _Alarm()
+
+        def run() -> None:
+            try:
+                finish(work())
+            finally:
+                end.ring()
+
+        thread = threading.Thread(target=run, name=name, daemon=True)
         try:
             with self._mutex:
                 thread.start()
@@ -73,7 +96,8 @@ class Threads:
         except RuntimeError:  # Python starts no thread for the calls of an exit handler.
             if not is_brief:
                 raise
-            finish(work())
+            run()
+        return Started(end, cancel=lambda: False)
 
     async def join(self) -> None:
         with self._mutex:
@@ -86,10 +110,4 @@ class Threads:
         return _endpoints.look_up(name)
 
     async def is_ready(self, descriptor: int, seconds: float, *, for_writing: bool) -> bool:
-        # Windows has only `select`, which elsewhere fails for descriptors from 1,024 on.
-        if not hasattr(select, "poll"):
-            readers, writers = ([], [descriptor]) if for_writing else ([descriptor], [])
-            return any(select.select(readers, writers, [descriptor], seconds))
-        poll = select.poll()
-        poll.register(descriptor, select.POLLOUT if for_writing else select.POLLIN)
-        return bool(poll.poll(seconds * 1000))
+        return Poller(descriptor, for_reading=not for_writing, for_writing=for_writing).wait(seconds)

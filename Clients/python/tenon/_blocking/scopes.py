@@ -1,13 +1,17 @@
 """The transactions, locks and watches of the blocking client."""
 
+import inspect
 import threading
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Self, TypeVar
+from typing import Any, Self, TypeVar
 
 from .._bases import BaseLock, BaseTransaction, BaseWatch
 from .._changes import Event
+from .._core import queues, tables
 from .._core.run import Run
 from .._core.watch import Follower
+from .._queues import Job, Message
+from .._tables import Found, Record, Table
 from .._values import ALL, Data, Item, Range
 from .runtime import CarriedStop, finish
 
@@ -36,6 +40,45 @@ class Transaction(BaseTransaction):
         """
         return finish(self._run.scan(keys, limit, reverse))
 
+    def get_from(self, table: Table[Record], id: object) -> Record | None:
+        """Reads a record. Returns None if the table has none with this ID."""
+        return self.get_many_from(table, [id])[0]
+
+    def get_many_from(self, table: Table[Record], ids: Iterable[object]) -> list[Record | None]:
+        """Reads several records with one request."""
+        return finish(tables.get_many(self._run, table, ids))
+
+    def find(
+        self,
+        table: Table[Record],
+        index: str,
+        *values: object,
+        start: object = None,
+        end: object = None,
+        limit: int | None = None,
+        after: str | None = None,
+        reverse: bool = False,
+    ) -> Found[Record]:
+        """Searches like `Keyspace.find`. If another client changes the result, the function runs again."""
+        search = tables.Search(index, values, start, end, limit, after, reverse)
+        return finish(tables.find_within(self._run, table, search))
+
+    def insert_into(self, table: Table[Record], *records: Record) -> None:
+        """Stores new records. Raises `NotUnique` if an ID or a unique value is in use."""
+        finish(tables.insert(self._run, table, records))
+
+    def put_into(self, table: Table[Record], *records: Record) -> None:
+        """Stores or replaces records. A dataclass keeps the stored fields that it lacks, but a dict does not."""
+        finish(tables.put(self._run, table, records))
+
+    def delete_from(self, table: Table[Any], *ids: object) -> None:
+        """Deletes the records with these IDs, if they exist."""
+        finish(tables.delete(self._run, table, ids))
+
+    def finish(self, job: Job[Any]) -> None:
+        """Deletes a job together with the other writes, so they happen exactly once. Raises `LockLost` if it is gone."""
+        finish(queues.finish(self._run, job))
+
 
 def for_core(work: Callable[[Transaction], Result]) -> Callable[[Run], Awaitable[Result]]:
     """Returns an application's function in the form that the core calls."""
@@ -45,6 +88,19 @@ def for_core(work: Callable[[Transaction], Result]) -> Callable[[Run], Awaitable
             return work(Transaction(run))
         except StopIteration as stop:
             raise CarriedStop(stop) from None
+
+    return call
+
+
+def handler_for_core(handler: Callable[[Job[Message]], object]) -> Callable[[Job[Message]], Awaitable[None]]:
+    """Returns a handler in the form that the core calls. A job must not count as done if its handler has not run."""
+    problem = "the handler of a blocking client cannot be async: use an AsyncClient"
+    if inspect.iscoroutinefunction(handler):
+        raise TypeError(problem)
+
+    async def call(job: Job[Message]) -> None:
+        if inspect.isawaitable(handler(job)):
+            raise TypeError(problem)
 
     return call
 

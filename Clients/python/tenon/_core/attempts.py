@@ -12,8 +12,6 @@ from .epochs import Epochs
 from .link import Answer, Attempt, Failure, Request, Route
 from .nodes import Node
 
-# A node gets this share of the patience, so that a live node answers before the client gives up.
-_NODE_SHARE = 0.85
 _HEALTH = Request(Route.HEALTH)
 
 
@@ -46,7 +44,7 @@ class Attempts:
         pause = answer.json.get("retryAfterMs", 0) / 1000
         failure = Failure(error_in(answer.json, request.fields), answer.status, pause)
         if key and refuses_key_as_ahead(answer.json):
-            self.clock.set_back(answer.times)
+            self.clock.set_back(answer.time, answer.date)
             failure.key_lead = key.time - self.clock.now()
         raise failure
 
@@ -75,8 +73,9 @@ class Attempts:
     async def _exchange(self, node: Node, request: Request, key: Key | None, patience: float) -> Answer:
         assert node.link, f"{node} has no address"
         asked_at = self.clock.now()
-        answer = await node.link.exchange(Attempt(request, key, self.epochs.newest, patience * _NODE_SHARE, patience))
-        self.epochs.note(answer.epoch)
+        answer = await node.link.exchange(Attempt(request, key, self.epochs.newest, patience))
+        if answer.epoch > self.epochs.newest:
+            self.epochs.note(answer.epoch)
         if not self.epochs.has_ended(answer.epoch):
-            self.clock.note(answer.status, answer.times, asked_at)
+            self.clock.note(answer.status, answer.time, answer.date, asked_at)
         return answer

@@ -5,31 +5,26 @@ which leaves the outcome unknown. So the estimate goes back only if it is ahead 
 """
 
 import email.utils
-import re
+import os
 import time
-import uuid
-from http import HTTPStatus
 from typing import NamedTuple
 
 from .._values import Json
 
 # The header Tenon-Time omits the fraction of its second, and can be 0.2 s old.
 _HEADER_LAG_SECONDS_MAX = 1.2
-_SECONDS = re.compile("[0-9]{1,11}")
+_UNAVAILABLE = 503
+_SERVER_ERRORS = 500
+# The version and the variant of a UUID, and the places of its random bits.
+_UUID_MARKS = 7 << 76 | 2 << 62
+_UUID_RANDOM = 0xFFF << 64 | (1 << 62) - 1
 
 
 class Key(NamedTuple):
     """An idempotency key, and its time in seconds since 1970."""
 
-    text: str
+    uuid: bytes
     time: float
-
-
-class Times(NamedTuple):
-    """The headers Tenon-Time and Date of an answer. A missing header is empty."""
-
-    agreed: str
-    date: str
 
 
 def refuses_key_as_ahead(answer: Json) -> bool:
@@ -56,29 +51,30 @@ class ClusterClock:
     def new_key(self) -> Key:
         """Returns a UUID of version 7. Source: RFC 9562, section 5.7."""
         now = self.now()
-        return Key(f"{int(now * 1000):012x}7{uuid.uuid4().hex[13:]}", now)
+        bits = int(now * 1000) << 80 | _UUID_MARKS | int.from_bytes(os.urandom(10)) & _UUID_RANDOM
+        return Key(bits.to_bytes(16), now)
 
-    def note(self, status: int, times: Times, asked_at: float) -> None:
+    def note(self, status: int, agreed: float, date: str, asked_at: float) -> None:
         """Takes the times of an answer. `asked_at` is the estimate before its request, because answers can be late."""
         # A starting node does not know the cluster's time.
-        if status != HTTPStatus.SERVICE_UNAVAILABLE and (shown := self._read(times)):
+        if status != _UNAVAILABLE and (shown := self._read(agreed, date)):
             was_ahead = not self._needs_date and asked_at > shown + _HEADER_LAG_SECONDS_MAX
-            if was_ahead or shown > self.now():
+            if was_ahead or (shown > asked_at and shown > self.now()):
                 self._set(shown)
         # A higher status can come from a proxy that reaches no node.
-        if status < HTTPStatus.INTERNAL_SERVER_ERROR:
+        if status < _SERVER_ERRORS:
             self.is_set = True
 
-    def set_back(self, times: Times) -> None:
+    def set_back(self, agreed: float, date: str) -> None:
         """Takes the times of an answer that refuses a key as ahead. Without a time, it undoes a wall clock's jump."""
-        self._set(self._read(times) or time.monotonic() + self._offsets[1])
+        self._set(self._read(agreed, date) or time.monotonic() + self._offsets[1])
 
-    def _read(self, times: Times) -> float:
-        """Returns the time that counts, or 0 for none. The first Tenon-Time ends the use of Date."""
-        if _SECONDS.fullmatch(times.agreed):
+    def _read(self, agreed: float, date: str) -> float:
+        """Returns the time that counts, or 0 for none. The first agreed time ends the use of Date."""
+        if agreed:
             self._needs_date = False
-            return int(times.agreed)
-        return _seconds(times.date) if self._needs_date else 0
+            return agreed
+        return _seconds(date) if self._needs_date else 0
 
     def _set(self, now: float) -> None:
         self._offsets = now - time.time(), now - time.monotonic()

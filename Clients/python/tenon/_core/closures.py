@@ -5,14 +5,13 @@ this check, the next run reads at the version of the check. That run needs no ch
 reads the same keys. So writers cannot starve a function that only reads.
 """
 
-import dataclasses
 import inspect
 import itertools
 import time
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-from .._errors import Conflict, HistoryGone, KeyReused, MalformedValue, TenonError
+from .._errors import Conflict, HistoryGone, KeyReused, MalformedValue, NotUnique, TenonError
 from .calls import Calls
 from .retries import pause_after
 from .run import Run
@@ -26,7 +25,7 @@ async def transact(calls: Calls, work: Callable[[Run], Awaitable[Result]]) -> Re
     earlier: Run | None = None
     at: int | None = None
     for failures in itertools.count():
-        run = Run(dataclasses.replace(calls, deadline=deadline, at=at))
+        run = Run(Calls(calls.sender, calls.keyspace, calls.timeout, deadline, at))
         failure: Exception | None = None
         try:
             result = await work(run)
@@ -35,7 +34,8 @@ async def transact(calls: Calls, work: Callable[[Run], Awaitable[Result]]) -> Re
             if isinstance(error, HistoryGone) and earlier is not None:
                 earlier = at = None
                 continue
-            if isinstance(error, TenonError) and not isinstance(error, KeyReused | MalformedValue):
+            follows_from_reads = isinstance(error, KeyReused | MalformedValue | NotUnique) or error in run.refusals
+            if isinstance(error, TenonError) and not follows_from_reads:
                 raise
             failure = error  # Reads that contradict each other can be its cause.
         finally:
@@ -58,6 +58,8 @@ async def transact(calls: Calls, work: Callable[[Run], Awaitable[Result]]) -> Re
 
 
 def _require_finished(result: object) -> None:
+    if result is None:
+        return
     if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
         raise TypeError(
             "a transaction's function cannot return an awaitable or a generator: an async function needs an "

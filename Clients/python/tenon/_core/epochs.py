@@ -40,6 +40,10 @@ class _RollCall:
         for name in nodes.names:
             nodes.look_up(name, then=self._call_all)
 
+    @property
+    def is_running(self) -> bool:
+        return self._missing > 0
+
     async def wait(self, latest_end: float) -> None:
         for alarm in self._first_answer, self._last_answer:
             if self._missing and (rest := min(self._end, latest_end) - time.monotonic()) > 0:
@@ -101,16 +105,23 @@ class Epochs:
             if time.monotonic() - self._asked_at > _INTERVAL_SECONDS_MIN:
                 self._asked_at = -math.inf
 
+    def needs_refresh(self, now: float) -> bool:
+        """Whether `refresh` can have anything to do."""
+        if now - self._asked_at > _INTERVAL_SECONDS:
+            return len(self._nodes.all) > 1 or bool(self._nodes.names)
+        return self._awaited is not None and self._awaited.is_running
+
     async def refresh(self, ask: Ask, deadline: float) -> None:
         """Asks the nodes if that is due. A silent node costs a call at most half of its time."""
-        if len(self._nodes.all) == 1 and not self._nodes.names:
-            return
         now = time.monotonic()
+        if not self.needs_refresh(now):
+            return
         with self._mutex:
             if (age := now - self._asked_at) > _INTERVAL_SECONDS:
-                self._asked_at = now
                 roll_call = _RollCall(self._nodes, self._lifetime, ask)
                 if age > 2 * _INTERVAL_SECONDS:
                     self._awaited = roll_call
+                # This comes last, because `needs_refresh` takes no mutex.
+                self._asked_at = now
         if self._awaited:
             await self._awaited.wait((now + deadline) / 2)

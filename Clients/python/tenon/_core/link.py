@@ -8,8 +8,11 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
 from .._errors import TenonError
-from .._values import Json
-from .clock import Key, Times
+from .._values import Item, Json
+from .clock import Key
+
+# A node gets this share of the patience, so that a live node answers before the client gives up.
+_NODE_SHARE = 0.85
 
 
 class Address(NamedTuple):
@@ -54,11 +57,15 @@ class Endpoint:
         return ValueError(f"http:// would send the token to {self.host} in clear text: {remedy}")
 
 
-class Route(enum.Enum):
+class Route(enum.IntEnum):
     """The kinds of requests."""
 
     HEALTH = enum.auto()
     OPERATION = enum.auto()
+    GET = enum.auto()
+    PUT = enum.auto()
+    LEASE = enum.auto()
+    """An operation of a queue's consumer."""
     ACQUIRE = enum.auto()
     RENEW = enum.auto()
     RELEASE = enum.auto()
@@ -72,11 +79,17 @@ class Request:
     route: Route
     keyspace: str = ""
     fields: Json = field(default_factory=dict)
-    lock: bytes = b""
-    """The key of the lock that the request acquires, renews or releases."""
+    key: bytes = b""
+    """The key of a get, a put or a lock. For an operation, a key whose leader should get it, or no bytes."""
+    value: bytes = b""
+    """The value of a put."""
     position: str = ""
     """The position after which a watch continues."""
     is_write: bool = False
+    is_repeatable: bool = False
+    """Whether a write needs no idempotency key."""
+    set_time: Callable[[float], None] | None = None
+    """Completes the fields with the cluster's time, whenever the write gets a new idempotency key."""
     wait: float = 0
     """The time for which the node may hold the request on purpose."""
     patience_max: float = 600
@@ -92,10 +105,13 @@ class Attempt(NamedTuple):
     key: Key | None
     epoch: int
     """The newest epoch that the client knows, or 0."""
-    timeout: float
-    """The time within which the node should answer."""
     patience: float
     """The longest silence of the node, beyond the `wait` of the request."""
+
+    def timeout(self) -> float:
+        """Returns the time within which the node should answer. The wait for a lock has a field of its own."""
+        request = self.request
+        return self.patience * _NODE_SHARE + (request.wait if request.wait and request.route is Route.LEASE else 0)
 
 
 class Events(Protocol):
@@ -114,15 +130,32 @@ class Events(Protocol):
         """Frees a stream for which nothing waits."""
 
 
+class Hint(NamedTuple):
+    """The number of the node that leads a range of keys. The last range has no bytes as its end."""
+
+    leader: int
+    start: bytes
+    end: bytes
+
+
 class Answer(NamedTuple):
-    """JSON, or the stream of a watch. The JSON is empty unless it is Tenon's."""
+    """JSON, or the stream of a watch. The JSON is empty unless it is Tenon's. Frames can have further parts."""
 
     status: int
     """The status in the numbers of HTTP."""
     epoch: int
     """The epoch of the node, or 0 for none."""
-    times: Times
+    time: float
+    """The cluster's time in seconds since 1970, or 0 for none."""
     json: Json
+    hint: Hint | None = None
+    version: int | None = None
+    """The version of a get or a put, which is 0 for no value; None if the JSON has the result."""
+    value: bytes = b""
+    rows: list[Item] | None = None
+    """The items of a page or a scan; None if the JSON has them."""
+    date: str = ""
+    """The header Date of HTTP."""
     events: Events | None = None
 
 
@@ -140,6 +173,9 @@ class Failure(Exception):
 
 class Link(Protocol):
     """The connections to one node, for all threads or tasks."""
+
+    number: int
+    """The number by which hints name the node, or 0 while it is unknown."""
 
     def is_accepted(self) -> bool:
         """Whether the node cannot refuse the client's certificate in the next exchange."""

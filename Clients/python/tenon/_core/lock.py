@@ -5,7 +5,7 @@ import os
 import time
 
 from .._errors import Conflict, Denied, LockLost, Outcome, TenonError
-from .._values import Data, milliseconds, to_bytes
+from .._values import Data, described, milliseconds, to_bytes
 from .attempts import Reply
 from .calls import Calls
 from .link import Request, Route
@@ -53,7 +53,7 @@ class Holding:
             if isinstance(error, Denied):
                 raise
         if not was_held:
-            message = f"the lock {self.key!r} was not renewed in time"
+            message = f"the lock {described(self.key)} was not renewed in time"
             raise LockLost(message, Outcome.UNKNOWN) from self._loss
 
     async def end_block(self, has_failed: bool) -> None:

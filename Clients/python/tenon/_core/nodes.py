@@ -12,6 +12,9 @@ from .runtime import Alarm
 
 NewLink: TypeAlias = Callable[[Endpoint, Address, Lifetime], Link]
 
+# After a failure, no hint leads to a node for this time. Each unanswered roll call renews it.
+_AVOIDING_SECONDS = 5.0
+
 
 @dataclass(eq=False)
 class Node:
@@ -24,6 +27,8 @@ class Node:
     """The time at which a watch has last asked whether the node lives."""
     silent_at: float = -math.inf
     """The time at which such a question has last got no answer."""
+    failed_at: float = -math.inf
+    """The time of the last failed attempt."""
 
     def __str__(self) -> str:
         return self.endpoint.described(self.address)
@@ -55,6 +60,13 @@ class Nodes:
         else:
             self.all = [self._node(endpoint, endpoint.address) for endpoint in endpoints]
         self.current = self.all[0]
+
+    def numbered(self, number: int, now: float) -> Node:
+        """Returns the node that a hint names, if it is known and is not failing, or else the current node."""
+        for node in self.all:
+            if node.link and node.link.number == number and now - node.failed_at > _AVOIDING_SECONDS:
+                return node
+        return self.current
 
     def leave(self, node: Node) -> None:
         """Turns to the next node, unless another caller has already left `node`."""

@@ -1,85 +1,85 @@
-"""Transactions that run once for a business key."""
+"""Transactions that run once for a business key. The node writes and compares the receipts."""
 
-import base64
-import hashlib
 import json
 from collections.abc import Awaitable, Callable
 from decimal import Decimal
 from typing import Any, NoReturn
 
-from .._errors import KeyReused, MalformedValue
+from .._errors import ConditionFailed, MalformedValue
 from .._json.faithful import request_json, require_same, to_json
-from .._json.reader import converted, parsed
-from .._values import Data, to_bytes
+from .._json.reader import from_json
+from .._values import Data, Json, bytes_in, has_bytes, step_json, to_base64, to_bytes
+from .additions import out_of_bounds
 from .calls import Calls
 from .closures import transact
 from .run import Run
 
-# The longest TTL. A receipt without a TTL would get the keyspace's default, and its work could run again.
-_RECEIPT_SECONDS = 36_525 * 86_400
 
+class Once:
+    """One call of `once`. The first call also reads its result from JSON, so it returns the same as a repetition."""
 
-async def once(
-    calls: Calls,
-    key: Data,
-    request: object,
-    work: Callable[[Run], Awaitable[object]],
-    expires_in: float | None,
-    returns: object,
-) -> Any:
-    """Runs `work` and stores a receipt, unless `key` has a receipt. Returns the result in the receipt.
+    def __init__(self, calls: Calls, key: Data, request: object, expires_in: float | None, returns: object) -> None:
+        self._calls = Calls(calls.sender, calls.keyspace, calls.timeout, calls.end())
+        self._key = to_bytes(key)
+        self._question = step_json("receipt", self._key, request64=to_base64(request_json(request)))
+        self._step = self._question | step_json("receipt", self._key, expires_in)
+        self._returns = returns
+        self._is_committing = False
 
-    The first call also reads its result from the receipt, so it returns the same as each repetition.
-    """
-    digest = _digest(request_json(request))
+    async def run(self, work: Callable[[Run], Awaitable[object]], keeps_decline: bool) -> Any:
+        """Runs `work` and stores a receipt, unless the key has a receipt. Returns the result in the receipt."""
+        try:
+            return await transact(self._calls, lambda run: self._attempt(run, work))
+        except ConditionFailed as decline:
+            # Only a bound of the commit is a decline. The function can raise the same class.
+            if not (keeps_decline and self._is_committing and decline.failed_key is not None):
+                raise
+            if (earlier := await self._store_decline(decline.failed_key)) is None:
+                raise
+        return self._outcome(earlier)
 
-    async def run_once(run: Run) -> Any:
-        (stored,) = await run.get_many([key])
-        if stored:
-            return result_in(stored.value)
+    async def _attempt(self, run: Run, work: Callable[[Run], Awaitable[object]]) -> Any:
+        self._is_committing = False
+        if receipt := await self._receipt():
+            return self._outcome(receipt)
+        run.note_absent(self._key)
         result = await work(run)
-        fields = {"request": digest, "result": result}
-        receipt = _plain_json(fields) if returns is None else to_json(fields)
-        run.put(key, receipt, _RECEIPT_SECONDS if expires_in is None else expires_in)
-        read = result_in(receipt)
-        if returns is not None:
+        text = _plain_json(result) if self._returns is None else to_json(result)
+        read = self._result_in(text)
+        if self._returns is not None:
             require_same(result, read, "the result")
+        run.write(self._step | {"result64": to_base64(text)})
+        self._is_committing = True
         return read
 
-    def result_in(receipt: bytes) -> Any:
-        try:
-            fields = parsed(receipt)
-            first = fields["request"]
-        except (TypeError, KeyError, MalformedValue):
-            raise MalformedValue(f"the value of {key!r} is no receipt") from None
-        if first != digest and not _is_older_digest(first, request):
-            raise KeyReused(f"another request has run under the key {key!r}", failed_key=to_bytes(key))
-        if "result" not in fields:
-            raise MalformedValue(f"the receipt of {key!r} has no result")
-        if returns is None:
-            return json.loads(receipt, parse_float=_exact_float)["result"]
-        return converted(fields["result"], returns)
+    async def _receipt(self) -> Json | None:
+        answer = await self._calls.run(self._question, near=self._key)
+        return answer if answer["found"] else None
 
-    return await transact(calls, run_once)
+    async def _store_decline(self, failed_key: bytes) -> Json | None:
+        """Returns the receipt of another call, if that has come first."""
+        operation = {"op": "txn", "then": [self._step | {"declined64": to_base64(failed_key)}]}
+        while not (await self._calls.run(operation, near=self._key, is_write=True))["succeeded"]:
+            if receipt := await self._receipt():
+                return receipt
+        return None
 
+    def _outcome(self, receipt: Json) -> Any:
+        if has_bytes(receipt, "declined"):
+            raise out_of_bounds(bytes_in(receipt, "declined"), current=None)
+        if not has_bytes(receipt, "result"):
+            raise MalformedValue("the receipt has no result", failed_key=self._key)
+        return self._result_in(bytes_in(receipt, "result"))
 
-def _digest(text: bytes) -> str:
-    return base64.b64encode(hashlib.sha256(text).digest()).decode()
-
-
-def _is_older_digest(digest: object, request: object) -> bool:
-    """Earlier releases sort the integer keys of a dict by their values, and not by their text."""
-    try:
-        text = json.dumps(request, sort_keys=True, ensure_ascii=False, separators=(",", ":"))
-    except TypeError:
-        return False
-    return digest == _digest(text.replace("/", "\\/").encode())
+    def _result_in(self, text: bytes) -> Any:
+        return json.loads(text, parse_float=_exact_float) if self._returns is None else from_json(text, self._returns)
 
 
-def _plain_json(fields: dict[str, object]) -> bytes:
+def _plain_json(result: object) -> bytes:
     """Takes only the types that come back without a type: a Decimal would come back as a float."""
-    text = json.dumps(fields, allow_nan=False, ensure_ascii=False, default=_refuse)
-    json.loads(text, object_pairs_hook=_require_distinct)
+    text = json.dumps(result, allow_nan=False, ensure_ascii=False, default=_refuse)
+    if "{" in text:
+        json.loads(text, object_pairs_hook=_require_distinct)
     return text.encode()
 
 

@@ -1,12 +1,13 @@
 """The reads of keyspaces and snapshots."""
 
 import dataclasses
-from collections.abc import Iterable
+from collections.abc import Coroutine, Iterable
 from dataclasses import dataclass
+from typing import Any
 
 from .._errors import Invalid
-from .._values import ALL, Data, Item, Json, Page, Range, covers, merged, range_json, to_keys
-from .calls import PAGE_ITEMS, Calls, items_in
+from .._values import ALL, Data, Item, Json, Page, Range, covers, merged, range_json, to_bytes, to_keys
+from .calls import PAGE_ITEMS, Calls
 
 
 class Scan:
@@ -18,6 +19,7 @@ class Scan:
         self._limit = limit
         self._reverse = reverse
         self._token: Json = {}
+        self._near = keys.start
         self.has_more = limit != 0 and keys.start != keys.end
         """Whether `next_page` may be called."""
 
@@ -30,12 +32,14 @@ class Scan:
                 self.has_more = False
                 return first.items
         options = {"op": "scan", "limit": min(self._limit or PAGE_ITEMS, PAGE_ITEMS), "reverse": self._reverse}
-        answer = await self._calls.read(options | range_json(self._keys) | self._token)
+        items, answer = await self._calls.rows(options | range_json(self._keys) | self._token, self._near)
         if self._limit is not None:
-            self._limit -= len(answer["items"])
+            self._limit -= len(items)
+        if items:
+            self._near = items[-1].key
         self._token = {"page": answer.get("page")}
         self.has_more = "page" in answer and self._limit != 0
-        return items_in(answer)
+        return items
 
 
 @dataclass(frozen=True)
@@ -51,20 +55,26 @@ class Reads:
         assert self.calls.at is not None
         return self.calls.at
 
+    def get(self, key: Data) -> Coroutine[Any, Any, Item | None]:
+        """Reads a key."""
+        if self.ranges is not None:
+            self.require([Range.only(key)])
+        return self.calls.get(to_bytes(key))
+
     async def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
         """Reads keys at one instant."""
         wanted = to_keys(keys)
-        self._require(map(Range.only, wanted))
+        self.require(map(Range.only, wanted))
         return await self.calls.get_many(wanted)
 
     async def page(self, keys: Range, limit: int, after: str | None, reverse: bool) -> Page:
         """Reads a page of a list."""
-        self._require([keys])
+        self.require([keys])
         return await self.calls.page(keys, limit, after, reverse)
 
     def scan(self, keys: Range, limit: int | None, reverse: bool) -> Scan:
         """Returns a scan that has read nothing."""
-        self._require([keys])
+        self.require([keys])
         return Scan(self.calls, keys, limit, reverse)
 
     async def snapshot(self, ranges: Iterable[Range]) -> "Reads":
@@ -73,6 +83,7 @@ class Reads:
         answer = await self.calls.run({"op": "snapshot", "of": [range_json(each) for each in keys]})
         return Reads(dataclasses.replace(self.calls, at=int(answer["version"])), keys)
 
-    def _require(self, wanted: Iterable[Range]) -> None:
+    def require(self, wanted: Iterable[Range]) -> None:
+        """Raises `Invalid` if a snapshot lacks some of the keys."""
         if self.ranges is not None and not all(covers(self.ranges, keys) for keys in wanted):
             raise Invalid("the snapshot does not include these keys: add their range to it")

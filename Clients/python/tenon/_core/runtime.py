@@ -1,7 +1,7 @@
 """The means to wait and to work in the background, which each driver provides."""
 
 from collections.abc import Callable, Coroutine
-from typing import Any, Protocol, TypeAlias
+from typing import Any, NamedTuple, Protocol, TypeAlias
 
 from .link import Address, Endpoint
 
@@ -18,13 +18,22 @@ class Alarm(Protocol):
         """Returns whether the sleep has lasted its whole time."""
 
 
+class Started(NamedTuple):
+    """Work in the background."""
+
+    end: Alarm
+    """Rings after the work."""
+    cancel: Callable[[], bool]
+    """Returns whether it has interrupted the work, which is impossible for a thread."""
+
+
 class Runtime(Protocol):
     """The threads or the tasks of a client in one process."""
 
     def alarm(self) -> Alarm:
         """Returns an alarm that has not rung."""
 
-    def start(self, name: str, work: Work, *, is_brief: bool) -> None:
+    def start(self, name: str, work: Work, *, is_brief: bool) -> Started:
         """Runs `work` in the background. If that is impossible, brief work may delay the caller instead."""
 
     async def join(self) -> None:

@@ -10,12 +10,16 @@ from .._errors import Invalid, Unavailable
 from .attempts import Attempts, Reply
 from .clock import ClusterClock
 from .epochs import Epochs
+from .leaders import Leaders
 from .lifetime import Lifetime
-from .link import Endpoint, Failure, Request, Route
+from .link import Endpoint, Failure, Hint, Request, Route
 from .nodes import NewLink, Node, Nodes
 from .retries import PATIENCE_SECONDS, Retries
 from .runtime import Runtime
 from .turns import Turns
+
+# The renewal of a lease must not wait behind other calls.
+_NEEDING_TURNS = frozenset({Route.OPERATION, Route.GET, Route.PUT})
 
 
 @dataclass(frozen=True)
@@ -40,6 +44,7 @@ class Sender:
         self._clock: ClusterClock = parent._clock if parent else ClusterClock()
         self._attempts = Attempts(self._clock, self._epochs)
         self._turns = Turns(self.lifetime)
+        self._leaders = Leaders()
 
     def here(self) -> "Sender":
         """Returns the sender of the calling process.
@@ -92,47 +97,76 @@ class Sender:
     async def send(self, request: Request, deadline: float) -> Reply:
         """Repeats a request until it has a definite answer, or until the monotonic `deadline`."""
         retries = Retries(request.is_write)
-        # The renewal of a lock must not wait behind other calls.
-        needs_turn = request.route is Route.OPERATION
-        while not self.lifetime.is_over and request.is_wanted():
-            await self._epochs.refresh(self._ask_epoch, deadline)
-            if needs_turn and not await self._turns.take(deadline):
-                break
-            node = self._nodes.current
-            start = time.monotonic()
-            try:
-                if self.lifetime.is_over or start >= deadline:
+        try:
+            while not self.lifetime.is_over and request.is_wanted():
+                if self._epochs.needs_refresh(time.monotonic()):
+                    await self._epochs.refresh(self._ask_epoch, deadline)
+                has_turn = request.route not in _NEEDING_TURNS or self._turns.try_take(retries)
+                has_turn = has_turn or await self._turns.wait(retries, deadline)
+                start = time.monotonic()
+                if not has_turn or self.lifetime.is_over or start >= deadline:
                     break
-                if reply := await self._attempt(node, request, retries, deadline):
+                hint = self._leaders.of(request.keyspace, request.key) if request.key else None
+                is_first = retries.error is None
+                node = self._nodes.numbered(hint.leader, start) if hint and is_first else self._nodes.current
+                try:
+                    reply = await self._attempt(node, request, retries, start, deadline)
+                except Failure as failure:
+                    self._turns.give_back(retries)
+                    if await self._prepare_retry(node, failure, retries, start, deadline):
+                        continue
+                    break
+                self._turns.give_back(retries)
+                if reply:
+                    if hint or reply.answer.hint:
+                        self._learn_leader(request.keyspace, hint, reply)
                     return reply
-                continue
-            except Failure as failure:
-                retry = retries.after(failure, time.monotonic() - start, len(self._nodes.all))
-            finally:
-                if needs_turn:
-                    self._turns.give_back()
-            if retry is None:
-                break
-            if retry.leaves_node:
-                self.leave(node)
-            if retry.doubts_epoch:
-                self._epochs.doubt()
-            if time.monotonic() + retry.pause >= deadline:
-                break
-            await self.lifetime.alarm().sleep(retry.pause)
-        if self.lifetime.is_over:
-            retries.error = Invalid("the client is closed")
-        raise retries.final_error()
+            if self.lifetime.is_over:
+                retries.error = Invalid("the client is closed")
+            raise retries.final_error()
+        except BaseException:
+            self._turns.give_back(retries)
+            raise
 
-    async def _attempt(self, node: Node, request: Request, retries: Retries, deadline: float) -> Reply | None:
+    async def _prepare_retry(
+        self, node: Node, failure: Failure, retries: Retries, start: float, deadline: float
+    ) -> bool:
+        """Returns whether the call makes a further attempt."""
+        now = time.monotonic()
+        if (retry := retries.after(failure, now - start, len(self._nodes.all))) is None:
+            return False
+        if failure.status is None:
+            node.failed_at = now
+        if retry.leaves_node:
+            self.leave(node)
+        if retry.doubts_epoch:
+            self._epochs.doubt()
+        if now + retry.pause >= deadline:
+            return False
+        await self.lifetime.alarm().sleep(retry.pause)
+        return True
+
+    def _learn_leader(self, keyspace: str, known: Hint | None, reply: Reply) -> None:
+        if hint := reply.answer.hint:
+            self._leaders.note(keyspace, hint)
+        elif known and reply.node.link and reply.node.link.number != known.leader:
+            # This node names no other leader, so it may be the new one.
+            self._leaders.forget(keyspace, known)
+
+    async def _attempt(
+        self, node: Node, request: Request, retries: Retries, now: float, deadline: float
+    ) -> Reply | None:
         """Returns None if the request was not sent, and no node has failed."""
-        patience = min(retries.patience, request.patience_max, deadline - time.monotonic())
+        patience = min(retries.patience, request.patience_max, deadline - now)
         if node.address is None:
             await self._await_addresses(node.endpoint, patience)
             return None
         if request.is_write:
             await self._attempts.prepare_write(node, patience)
-            retries.key = retries.key or self._clock.new_key()
+            if retries.key is None and not request.is_repeatable:
+                retries.key = self._clock.new_key()
+                if request.set_time:
+                    request.set_time(retries.key.time)
             patience = min(patience, deadline - time.monotonic())
         if patience <= 0:
             return None
@@ -152,4 +186,5 @@ class Sender:
             with contextlib.suppress(Failure):
                 if await self._attempts.ask_health(node, PATIENCE_SECONDS):
                     return True
+        node.failed_at = time.monotonic()
         return False

@@ -7,47 +7,51 @@ import time
 from .lifetime import Lifetime
 from .runtime import Alarm
 
-# Each needs a connection. A program can start thousands of tasks, but a node has at most 1,024 connections.
+# A program can start thousands of tasks, but a node runs at most 1,024 requests. Over HTTP, each needs a connection.
 TURNS_MAX = 128
 
 
 class Turns:
-    """A semaphore that serves its callers in the order of their arrival."""
+    """A semaphore that serves its callers in the order of their arrival.
+
+    An exception of a signal handler can come between any two statements. So each caller has a ticket instead of
+    a count, and can call `give_back` in any state, also a second time.
+    """
 
     def __init__(self, lifetime: Lifetime) -> None:
         self._lifetime = lifetime
         self._mutex = threading.RLock()
-        self._free = TURNS_MAX
-        self._waiting: collections.OrderedDict[Alarm, None] = collections.OrderedDict()
+        self._holders: set[object] = set()
+        self._waiting: collections.OrderedDict[object, Alarm] = collections.OrderedDict()
 
-    async def take(self, deadline: float) -> bool:
-        """Returns whether the caller has got a turn, which it must give back."""
+    def try_take(self, ticket: object) -> bool:
+        """Returns whether a turn was free. Otherwise the caller has joined the line, and must `wait`."""
         with self._mutex:
-            if self._free:
-                self._free -= 1
+            if len(self._holders) < TURNS_MAX and not self._waiting:
+                self._holders.add(ticket)
                 return True
-            alarm = self._lifetime.alarm()
-            self._waiting[alarm] = None
-        try:
+            self._waiting[ticket] = self._lifetime.alarm()
+            return False
+
+    async def wait(self, ticket: object, deadline: float) -> bool:
+        """Returns whether the caller has got a turn."""
+        if alarm := self._waiting.get(ticket):
             await alarm.sleep(deadline - time.monotonic())
-        except BaseException:
-            if self._stop_waiting(alarm):
-                self.give_back()
-            raise
-        return self._stop_waiting(alarm)
+        return ticket in self._holders
 
-    def give_back(self) -> None:
-        """Passes a turn to the caller that has waited longest."""
+    def give_back(self, ticket: object) -> None:
+        """Leaves the line, or passes the turn to the caller that has waited longest."""
         with self._mutex:
+            self._holders.discard(ticket)
             if self._waiting:
-                alarm, _ = self._waiting.popitem(last=False)
-                alarm.ring()
-            else:
-                self._free += 1
+                self._waiting.pop(ticket, None)
+                self._pass_on()
 
-    def _stop_waiting(self, alarm: Alarm) -> bool:
-        """Returns whether a turn has been passed to the alarm."""
-        with self._mutex:
-            has_turn = alarm not in self._waiting
-            self._waiting.pop(alarm, None)
-        return has_turn
+    def _pass_on(self) -> None:
+        while self._waiting:
+            first, alarm = next(iter(self._waiting.items()))
+            if first not in self._holders and len(self._holders) >= TURNS_MAX:
+                return
+            self._holders.add(first)
+            alarm.ring()
+            del self._waiting[first]

@@ -4,12 +4,14 @@ import contextlib
 import os
 import socket
 import ssl
+import threading
 
 from .._core.link import Address
 from .._core.runtime import Runtime
 
 # It exceeds a record of TLS, so no decrypted bytes stay behind while the socket looks empty.
 _PIECE_BYTES = 64 << 10
+_WOULD_BLOCK = BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError
 
 
 class Connection:
@@ -25,6 +27,8 @@ class Connection:
         self._runtime = runtime
         self._address = address
         self._is_aborted = False
+        # One thread can send while another receives, which OpenSSL does not allow.
+        self._tls_mutex = threading.Lock()
         self._socket = socket.socket(address.family, socket.SOCK_STREAM)
 
     async def open(self, host: str, seconds: float) -> None:
@@ -64,6 +68,30 @@ class Connection:
                 for_writing = False
             except ssl.SSLWantWriteError:
                 for_writing = True
+
+    def send_now(self, data: bytes | memoryview) -> int:
+        """Returns the number of bytes that the socket takes without a wait. After 0, pass the same bytes again."""
+        try:
+            if self.tls is None:
+                return self._socket.send(data)
+            with self._tls_mutex:
+                return self._socket.send(data)
+        except _WOULD_BLOCK:
+            return 0
+
+    def receive_now(self) -> bytes | None:
+        """Returns the bytes that have arrived, no bytes at the end, or None if the call would have to wait."""
+        try:
+            if self.tls is None:
+                return self._socket.recv(_PIECE_BYTES)
+            with self._tls_mutex:
+                return self._socket.recv(_PIECE_BYTES)
+        except _WOULD_BLOCK:
+            return None
+
+    def fileno(self) -> int:
+        """Returns the descriptor of the socket."""
+        return self._socket.fileno()
 
     def abort(self) -> None:
         """Ends the waits of the caller that uses the connection. That caller then closes it."""

@@ -1,11 +1,12 @@
-"""The `Link` over HTTP/1.1: each running attempt has a connection of its own."""
+"""The connections over HTTP/1.1: each running attempt has a connection of its own."""
 
 import json
+import re
 import ssl
 import threading
 import time
+from http import HTTPStatus
 
-from .._core.clock import Times
 from .._core.lifetime import Lifetime
 from .._core.link import Address, Answer, Attempt, Endpoint, Events, Failure, Route
 from .._errors import Denied, Outcome, Unavailable
@@ -20,7 +21,8 @@ _IDLE_CONNECTIONS_MAX = 256
 # A node closes a connection after 120 idle seconds. A write on it would have an unknown outcome.
 _IDLE_SECONDS_MAX = 100
 _UPLOAD_BYTES_PER_SECOND_MIN = 1 << 20
-_EPOCH_DIGITS_MAX = 20
+_NUMBER = re.compile("[0-9]{1,20}")
+_SECONDS = re.compile("[0-9]{1,11}")
 
 
 class HttpLink:
@@ -48,7 +50,7 @@ class HttpLink:
         message = self._encoder.encode(attempt)
         silence = attempt.patience + attempt.request.wait + len(message) / _UPLOAD_BYTES_PER_SECOND_MIN
         tls = self._tls.context() if self._tls else None
-        connection = self._take_idle(tls) or await self._connect(tls, attempt.patience)
+        connection = self._take_idle(tls) or await self.connect(tls, attempt.patience)
         reader = Reader()
         try:
             await connection.send(message, silence)
@@ -63,9 +65,9 @@ class HttpLink:
             if not isinstance(cause, OSError):
                 raise
             self._close_idle()
-            raise _failure(f"{self._name} has not answered", cause, Outcome.UNKNOWN) from cause
+            raise self.failure(cause, Outcome.UNKNOWN) from cause
         self._give_back(connection, reader.leaves_connection_usable)
-        return _answer(reader, _json_in(reader.body))
+        return _answer(reader, json_in(reader.body))
 
     def retire(self) -> None:
         """Closes the idle connections, and keeps no further ones."""
@@ -79,12 +81,37 @@ class HttpLink:
         for connection in idle:
             connection.close()
 
-    async def _connect(self, tls: ssl.SSLContext | None, patience: float) -> Connection:
+    async def upgrade(self, connection: Connection, patience: float) -> int | None:
+        """Turns a new connection to frames, and returns the node's number. Otherwise it closes the connection.
+
+        Returns None after a refusal, and raises `Failure` without an answer.
+        """
+        reader = Reader()
+        try:
+            await connection.send(self._encoder.upgrade, patience)
+            while not reader.status:
+                reader.feed(await connection.receive(patience))
+        except BaseException as cause:
+            connection.close()
+            if not isinstance(cause, OSError):
+                raise
+            raise self.failure(cause, Outcome.NOT_APPLIED) from cause
+        if reader.status == HTTPStatus.SWITCHING_PROTOCOLS:
+            return _number(reader, "tenon-node", _NUMBER)
+        connection.close()
+        return None
+
+    def failure(self, cause: OSError, outcome: Outcome) -> Failure:
+        """Returns the failure of an attempt without an answer."""
+        return _failure(f"{self._name} has not answered", cause, outcome)
+
+    async def connect(self, tls: ssl.SSLContext | None, patience: float) -> Connection:
+        """Returns a new connection, or raises `Failure`."""
         try:
             connection = Connection(self._lifetime.runtime, self._address, tls)
             try:
                 self._lifetime.adopt(connection, Connection.abort)
-                await connection.open(self._host, patience)
+                await connection.open(self._host, max(patience, 0))
             except BaseException:
                 connection.close()
                 raise
@@ -131,17 +158,27 @@ def _is_stream(reader: Reader) -> bool:
 
 
 def _answer(reader: Reader, content: Json, events: Events | None = None) -> Answer:
-    digits = reader.headers.get("tenon-epoch", "")
-    epoch = int(digits) if digits.isdecimal() and len(digits) <= _EPOCH_DIGITS_MAX else 0
-    times = Times(reader.headers.get("tenon-time", ""), reader.headers.get("date", ""))
-    return Answer(reader.status, epoch, times, content, events)
+    # An epoch must fit into a frame.
+    epoch = _number(reader, "tenon-epoch", _NUMBER)
+    seconds = _number(reader, "tenon-time", _SECONDS)
+    date = reader.headers.get("date", "")
+    return Answer(reader.status, epoch if epoch < 1 << 64 else 0, seconds, content, date=date, events=events)
 
 
-def _json_in(body: bytearray) -> Json:
+def _number(reader: Reader, header: str, form: re.Pattern[str]) -> int:
+    """Returns 0 for a missing or unreadable header."""
+    digits = reader.headers.get(header, "")
+    return int(digits) if form.fullmatch(digits) else 0
+
+
+def json_in(body: bytes | bytearray) -> Json:
     """Returns no fields unless the body is Tenon's."""
     try:
         answer = json.loads(body.decode())
     except (ValueError, RecursionError):
         return {}
-    is_tenons = isinstance(answer, dict) and (answer.get("ok") is True or "outcome" in answer)
-    return {"ok": False} | answer if is_tenons else {}
+    if not isinstance(answer, dict):
+        return {}
+    if answer.get("ok") is True:
+        return answer
+    return {"ok": False} | answer if "outcome" in answer else {}

@@ -66,8 +66,8 @@ class Reader:
         del self._buffer[: end.end()]
         if not (status := _STATUS.match(first)):
             raise BadAnswer("the answer has no status")
-        # A status below 200 announces the real answer.
-        if not status[2].startswith("1"):
+        # Another status below 200 announces the real answer.
+        if status[2] == "101" or not status[2].startswith("1"):
             self.status = int(status[2])
             self.headers = _headers(lines)
             self._keeps_connection = status[1] == "1" and "close" not in self.headers.get("connection", "").lower()
@@ -75,7 +75,8 @@ class Reader:
         return True
 
     def _begin_body(self) -> None:
-        if self.status in (204, 304):
+        if self.status in (101, 204, 304):
+            self._keeps_connection &= self.status != 101
             self._step = None
         elif coding := self.headers.get("transfer-encoding"):
             if coding.lower() != "chunked":

@@ -27,13 +27,17 @@ def decimal_text(number: Decimal, keeps_scale: bool) -> str:
     return text if keeps_scale or "." not in text else text.rstrip("0").rstrip(".")
 
 
-def instant_text(instant: datetime) -> str:
-    """Returns the nearest millisecond in RFC 3339. As in Swift, a half rounds away from 1970."""
+def unix_milliseconds(instant: datetime) -> int:
+    """Returns the nearest millisecond since 1970. As in Swift, a half rounds away from 1970."""
     if instant.utcoffset() is None:
         raise ValueError("a datetime without a time zone is no instant: give it a tzinfo")
-    age = instant - _UNIX_EPOCH
-    rounded = (abs(age) + _MILLISECOND / 2) // _MILLISECOND * _MILLISECOND
-    nearest = _UNIX_EPOCH + rounded if instant >= _UNIX_EPOCH else _UNIX_EPOCH - rounded
+    count = (abs(instant - _UNIX_EPOCH) + _MILLISECOND / 2) // _MILLISECOND
+    return count if instant >= _UNIX_EPOCH else -count
+
+
+def instant_text(instant: datetime) -> str:
+    """Returns the nearest millisecond in RFC 3339."""
+    nearest = _UNIX_EPOCH + unix_milliseconds(instant) * _MILLISECOND
     return nearest.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
