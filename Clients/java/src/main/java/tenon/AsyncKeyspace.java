@@ -1,6 +1,7 @@
 package tenon;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -9,9 +10,9 @@ import java.util.function.Function;
 /**
  * The calls of a {@link Keyspace} as futures. No method waits, and calls that overlap can run in any order.
  *
- * <p>A client runs 64 calls at once on its own threads, and 10,000 further calls can wait. A call beyond these, or one
- * that has waited for half of its timeout, fails as OVERLOADED. Dependent stages run on the same threads, so a stage
- * that blocks needs an executor of its own.
+ * <p>A client has up to 512 single operations in flight without a thread. It runs 64 other calls at once on its own
+ * threads, and 10,000 further calls can wait. A call beyond these, or one that has waited for half of its timeout,
+ * fails as OVERLOADED. Dependent stages run on the client's threads, so a stage that blocks delays other futures.
  *
  * <p>If you cancel or complete a returned future, its call stops. A write that has started may still take effect.
  */
@@ -33,33 +34,35 @@ public final class AsyncKeyspace extends AsyncReads {
   public CompletableFuture<Long> put(Bytes key, Record value) { return put(key, Bytes.json(value)); }
 
   /** See {@link Keyspace#put(Bytes, Bytes)}. */
-  public CompletableFuture<Long> put(Bytes key, Bytes value) { return call(keys -> keys.put(key, value)); }
+  public CompletableFuture<Long> put(Bytes key, Bytes value) { return put(key, value, Condition.NONE, null); }
 
   /** See {@link Keyspace#put(Bytes, Bytes, Condition, Duration)}. */
   public CompletableFuture<Long> put(Bytes key, Bytes value, Condition condition, Duration lifetime) {
-    return call(keys -> keys.put(key, value, condition, lifetime));
+    return send(() -> blocking.calls.put(key, value, condition, lifetime));
   }
 
   /** See {@link Keyspace#delete(Bytes)}. */
-  public CompletableFuture<Boolean> delete(Bytes key) { return call(keys -> keys.delete(key)); }
+  public CompletableFuture<Boolean> delete(Bytes key) { return delete(key, Condition.NONE); }
 
   /** See {@link Keyspace#delete(Bytes, Condition)}. */
   public CompletableFuture<Boolean> delete(Bytes key, Condition condition) {
-    return call(keys -> keys.delete(key, condition));
+    return send(() -> blocking.calls.delete(key, condition));
   }
 
   /** See {@link Keyspace#add(Bytes, long)}. */
-  public CompletableFuture<Long> add(Bytes key, long amount) { return call(keys -> keys.add(key, amount)); }
+  public CompletableFuture<Long> add(Bytes key, long amount) {
+    return add(key, amount, Long.MIN_VALUE, Long.MAX_VALUE, null);
+  }
 
   /** See {@link Keyspace#add(Bytes, long, long, long, Duration)}. */
   public CompletableFuture<Long> add(Bytes key, long amount, long min, long max, Duration lifetime) {
-    return call(keys -> keys.add(key, amount, min, max, lifetime));
+    return add(key, amount, min, max, lifetime, true);
   }
 
   /** See {@link Keyspace#add(Bytes, long, long, long, Duration, boolean)}. */
   public CompletableFuture<Long> add(
       Bytes key, long amount, long min, long max, Duration lifetime, boolean keepsExpiry) {
-    return call(keys -> keys.add(key, amount, min, max, lifetime, keepsExpiry));
+    return send(() -> blocking.calls.add(key, amount, min, max, lifetime, keepsExpiry));
   }
 
   /** See {@link Keyspace#deleteRange(Range)}. */
@@ -84,13 +87,49 @@ public final class AsyncKeyspace extends AsyncReads {
   /** See {@link Keyspace#once(Bytes, Object, Duration, Class, Transaction.Work)}. */
   public <T> CompletableFuture<T> once(
       Bytes key, Object request, Duration lifetime, Class<T> type, Transaction.Work<? extends T, ?> work) {
-    return transaction(Receipts.guard(key, request, lifetime, type, work));
+    Receipts<T, ?> receipts = new Receipts<>(key, request, lifetime, type, work);
+    Keyspace keys = blocking.startingNow();
+    return start(() -> keys.once(receipts));
+  }
+
+  /** See {@link Keyspace#keepingDeclines}. */
+  public AsyncKeyspace keepingDeclines() { return blocking.keepingDeclines().async(); }
+
+  /** See {@link Keyspace#buildIndexes}. */
+  public CompletableFuture<Void> buildIndexes(Table<?> table) { return perform(() -> blocking.buildIndexes(table)); }
+
+  /** See {@link Keyspace#dropIndex}. */
+  public CompletableFuture<Void> dropIndex(Table<?> table, String index) {
+    return perform(() -> blocking.dropIndex(table, index));
+  }
+
+  /**
+   * See {@link Keyspace#consume(MessageQueue, int, Duration, Job.Handler)}. The future ends with the consumer, and its
+   * cancellation stops the consumer.
+   */
+  public <M> CompletableFuture<Void> consume(
+      MessageQueue<M> queue, int workers, Duration lease, Job.Handler<M> handler) {
+    try {
+      return blocking.consume(queue, workers, lease, handler).future();
+    } catch (TenonException refusal) {
+      return CompletableFuture.failedFuture(refusal);
+    }
+  }
+
+  /** See {@link Keyspace#failedJobs}. */
+  public CompletableFuture<List<FailedJob>> failedJobs(MessageQueue<?> queue, int limit) {
+    return start(() -> blocking.failedJobs(queue, limit));
+  }
+
+  /** See {@link Keyspace#retry}. */
+  public CompletableFuture<Void> retry(MessageQueue<?> queue, FailedJob job) {
+    Keyspace keys = blocking.startingNow();
+    return perform(() -> keys.retry(queue, job));
   }
 
   /** See {@link Keyspace#snapshot}. */
   public CompletableFuture<AsyncSnapshot> snapshot(Range... ranges) {
-    Range[] copy = ranges.clone();
-    return call(keys -> keys.snapshot(copy).async());
+    return send(() -> blocking.snapshotCall(ranges).map(Snapshot::async));
   }
 
   /** See {@link Keyspace#watch(Range)} and {@link #follow}. */
@@ -118,12 +157,16 @@ public final class AsyncKeyspace extends AsyncReads {
 
   /** See {@link Lock#close}. Even if the future fails or is cancelled, the lock is no longer renewed. */
   public CompletableFuture<Void> release(Lock lock) {
-    CompletableFuture<Void> end = start(() -> {
-      lock.close();
-      return null;
-    });
+    CompletableFuture<Void> end = perform(lock::close);
     end.whenComplete((none, error) -> lock.stopRenewal());
     return end;
+  }
+
+  private CompletableFuture<Void> perform(Runnable call) {
+    return start(() -> {
+      call.run();
+      return null;
+    });
   }
 
   private <T> CompletableFuture<T> call(Function<Keyspace, T> call) {

@@ -2,10 +2,10 @@ package tenon;
 
 import java.io.IOException;
 import java.net.SocketTimeoutException;
+import java.util.List;
 import java.util.UUID;
-import java.util.function.Supplier;
-import javax.net.ssl.SSLSocketFactory;
 import tenon.ClusterClock.Times;
+import tenon.Frames.Hint;
 import tenon.TenonException.Kind;
 
 /**
@@ -13,15 +13,51 @@ import tenon.TenonException.Kind;
  * {@code patience} milliseconds.
  */
 final class Attempts {
-  /** Without a body, a target ends in {@code ?} or {@code &}. The node may hold the request for {@code waits}. */
-  record Request(String method, String target, String headers, Json body, boolean isWrite, long waits) {
+  /**
+   * An operation, or another request of HTTP. Without a body, the target of such a request ends in {@code ?} or
+   * {@code &}. The node may hold the request for {@code waits}.
+   */
+  record Request(
+      String method, String target, String headers, Json body, Operation operation, boolean isWrite, long waits) {
+    /** A node gets this share of the patience, so that a live node answers before the client gives up. */
+    private static final double NODE_SHARE = 0.85;
+    private static final int BYTES_MAX = 12 << 20, UPLOAD_BYTES_PER_MILLI_MIN = 1_000;
+
+    Request(String method, String target, String headers, Json body, boolean isWrite, long waits) {
+      this(method, target, headers, body, null, isWrite, waits);
+    }
+
     Request(String method, String target, boolean isWrite, long waits) {
       this(method, target, "", null, isWrite, waits);
     }
+
+    Request(Operation operation, boolean isWrite, long waits) {
+      this("POST", "/v1/op", "", null, operation, isWrite, waits);
+    }
+
+    /** A character has at most three bytes. */
+    boolean fitsIntoFrame() { return operation != null && operation.keyspace().length() <= Frames.NAME_BYTES_MAX / 3; }
+
+    /** Returns the longest wait for the answer, if the request has this size. */
+    long silence(long patience, int bytes) { return patience + waits + bytes / UPLOAD_BYTES_PER_MILLI_MIN; }
+
+    /** Returns the time that the node may take. The time of a lock's request excludes its wait. */
+    long nodeLimit(long patience) { return (long) Math.ceil(patience * NODE_SHARE) + (operation == null ? 0 : waits); }
+
+    /** Refuses a request for which a node may close the connection, which would leave the outcome unknown. */
+    static void requireSize(long bytes) {
+      if (bytes <= BYTES_MAX) return;
+      throw Kind.TOO_LARGE.error("the request has " + bytes + " bytes, and may have " + BYTES_MAX);
+    }
   }
 
-  /** An answer: JSON, or the open stream of a watch. The JSON is empty unless it is Tenon's. */
-  record Reply(Node node, long sentAt, int status, long epoch, Times times, Json json, Connection stream) {}
+  /**
+   * An answer: JSON, or the open stream of a watch. The JSON is empty unless it is Tenon's. A frame can also have
+   * {@code items} and a {@code hint}, which are otherwise null.
+   */
+  record Reply(
+      Node node, long sentAt, int status, long epoch, Times times, Json json, Connection stream, List<Item> items,
+      Hint hint) {}
 
   /** A failed attempt. */
   static final class Failure extends Exception {
@@ -33,39 +69,72 @@ final class Attempts {
     long pause;
     /** The time by which the key was ahead, if the node has refused it for this reason; otherwise null. */
     Long keyLead;
+    transient Hint hint;
 
     Failure(TenonException error) {
       super(null, null, false, false);
       this.error = error;
     }
 
+    /** Returns the failure of an attempt without an answer. */
+    static Failure of(String message, IOException cause, boolean wasSent) {
+      // A refused certificate ends the handshake, so the node has read no request.
+      if (Handshake.isRefusal(cause)) {
+        String reason = ", because a certificate was refused: " + cause;
+        return new Failure(new TenonException(Kind.DENIED, message + reason, cause));
+      }
+      return new Failure(new TenonException(Kind.UNAVAILABLE, message + ": " + cause, cause).inDoubt(wasSent));
+    }
+
     boolean isSilence() { return error.getCause() instanceof SocketTimeoutException; }
   }
 
-  /** A node gets this share of the patience, so that a live node answers before the client gives up. */
-  private static final double NODE_SHARE = 0.85;
-  /** A node may close the connection of a larger request, which would leave the outcome unknown. */
-  private static final int BODY_BYTES_MAX = 12 << 20;
-  private static final int UPLOAD_BYTES_PER_MILLI_MIN = 1_000;
   private static final Request HEALTH = new Request("GET", "/health/live?", false, 0);
 
-  private final String token;
-  private final Supplier<SSLSocketFactory> tls;
+  private final Http http;
+  private final Links links;
   private final ClusterClock clock;
   private final Epochs epochs;
-  private final Lifetime lifetime;
 
-  Attempts(String token, Supplier<SSLSocketFactory> tls, ClusterClock clock, Epochs epochs, Lifetime lifetime) {
-    this.token = token;
-    this.tls = tls;
+  Attempts(Http http, Links links, ClusterClock clock, Epochs epochs) {
+    this.http = http;
+    this.links = links;
     this.clock = clock;
     this.epochs = epochs;
-    this.lifetime = lifetime;
   }
 
-  /** Returns a successful answer. */
-  Reply run(Node node, Request request, UUID key, long patience) throws Failure {
-    Reply reply = exchange(node, request, key, patience);
+  /** Returns a successful answer. Without a link, the request uses HTTP. */
+  Reply run(Node node, FrameLink link, Request request, UUID key, long patience) throws Failure {
+    if (link == null) return judge(http.exchange(node, request, key, patience), request, key);
+    byte[] frame = frame(request, key, patience);
+    long askedAt = clock.now();
+    return take(node, link.exchange(frame, request.silence(patience, frame.length)), request, key, askedAt);
+  }
+
+  byte[] frame(Request request, UUID key, long patience) {
+    return Frames.request(request.operation, request.nodeLimit(patience), epochs.newest(), key);
+  }
+
+  /** Returns the successful answer of a call that is done. {@code askedAt} is the cluster's time at its start. */
+  Reply take(Node node, FrameCall call, Request request, UUID key, long askedAt) throws Failure {
+    Frames.Answer answer;
+    try {
+      answer = Frames.answer(call.answer(), request.operation.key());
+    } catch (IOException cause) {
+      if (links.usable(node) == null) node.closeIdle();
+      throw Failure.of(node + " has not answered", cause, call.wasSent);
+    }
+    long epoch = epochs.note(answer.epoch());
+    var times = new Times(answer.time(), "");
+    if (!epochs.hasEnded(epoch)) clock.note(answer.status(), times, askedAt);
+    Json json = answer.json().ifTenons();
+    long sentAt = call.startedAt;
+    var reply = new Reply(node, sentAt, answer.status(), epoch, times, json, null, answer.items(), answer.hint());
+    return judge(reply, request, key);
+  }
+
+  private Reply judge(Reply reply, Request request, UUID key) throws Failure {
+    Node node = reply.node;
     Json json = reply.json;
     if (reply.stream == null && json.fields().isEmpty()) {
       String message = "the status " + reply.status + " of " + node + " lacks Tenon's JSON";
@@ -76,7 +145,8 @@ final class Attempts {
       throw new Failure(Kind.UNAVAILABLE.error(message).inDoubt(!"notApplied".equals(json.text("outcome"))));
     }
     if (reply.stream != null || json.is("ok")) return reply;
-    var failure = new Failure(TenonException.of(json, request.body));
+    var failure = new Failure(TenonException.of(json, request.operation == null ? null : request.operation.json()));
+    failure.hint = reply.hint;
     failure.status = reply.status;
     failure.pause = json.number("retryAfterMs");
     if (key != null && ClusterClock.refusesKeyAsAhead(json)) {
@@ -92,10 +162,10 @@ final class Attempts {
    * <p>The first key needs the cluster's time. And in TLS 1.3, only an answer shows that the node has accepted the
    * certificate: its alert can get lost when it closes the connection.
    */
-  void prepareWrite(Node node, long patience) throws Failure {
-    if (clock.isSet() && (!node.endpoint.hasTls || node.hasIdle(sockets(node)))) return;
+  void prepareWrite(Node node, FrameLink link, long patience) throws Failure {
+    if (clock.isSet() && (link != null || !node.endpoint.hasTls || node.hasIdle(http.sockets(node)))) return;
     try {
-      Reply reply = exchange(node, HEALTH, null, patience);
+      Reply reply = http.exchange(node, HEALTH, null, patience);
       // A proxy need not pass this path on, so its own answer counts.
       if (reply.status == 503 && reply.json.has("outcome")) throw new Failure(TenonException.of(reply.json, null));
     } catch (Failure failure) {
@@ -106,74 +176,6 @@ final class Attempts {
 
   /** Returns whether the node lives, and notes its epoch and its time. */
   boolean askHealth(Node node, long patience) throws Failure {
-    return exchange(node, HEALTH, null, patience).json.is("ok");
-  }
-
-  private Reply exchange(Node node, Request request, UUID key, long patience) throws Failure {
-    long limit = (long) Math.ceil(patience * NODE_SHARE);
-    boolean hasQuery = request.target.contains("?");
-    Json content = hasQuery ? request.body : request.body.with("timeoutMs", limit);
-    byte[] body = content == null ? new byte[0] : Json.encoded(content).array;
-    if (body.length > BODY_BYTES_MAX) {
-      throw Kind.TOO_LARGE.error("the request has " + body.length + " bytes, and may have " + BODY_BYTES_MAX);
-    }
-    String head = request.method + " " + node.endpoint.url.getRawPath() + request.target
-        + (hasQuery ? "timeoutMs=" + limit : "")
-        + " HTTP/1.1\r\nHost: " + node.endpoint.url.getRawAuthority()
-        + "\r\nAuthorization: Bearer " + token + "\r\nContent-Type: application/json\r\n" + request.headers
-        + (key == null ? "" : "Idempotency-Key: " + key + "\r\n")
-        + (epochs.newest() == 0 ? "" : "Tenon-Epoch: " + epochs.newest() + "\r\n")
-        + "Content-Length: " + body.length + "\r\n\r\n";
-    Connection connection = connection(node, patience);
-    try {
-      long sentAt = Transport.now(), askedAt = clock.now();
-      long silence = patience + request.waits + body.length / UPLOAD_BYTES_PER_MILLI_MIN;
-      int status = connection.exchange(head, body, (int) silence);
-      long epoch = epochs.note(connection.header("tenon-epoch"));
-      var times = new Times(connection.header("tenon-time"), connection.header("date"));
-      if (!epochs.hasEnded(epoch)) clock.note(status, times, askedAt);
-      if (connection.header("content-type").startsWith("text/event-stream")) {
-        return new Reply(node, sentAt, status, epoch, times, new Json(), connection);
-      }
-      Json json = Json.parse(connection.bodyUpTo(Connection.END));
-      if (Cancellation.takeBack()) node.giveBack(connection);
-      else connection.close();
-      boolean isTenons = json.is("ok") || json.has("outcome");
-      return new Reply(node, sentAt, status, epoch, times, isTenons ? json : new Json(), null);
-    } catch (IOException cause) {
-      connection.close();
-      if (!Cancellation.isDue()) node.closeIdle();
-      throw failure(node + " has not answered", cause, true);
-    }
-  }
-
-  private SSLSocketFactory sockets(Node node) { return node.endpoint.hasTls ? tls.get() : null; }
-
-  private Connection connection(Node node, long patience) throws Failure {
-    // No timeout can end a lookup. So only the threads of a roll call look names up.
-    if (node.address == null) throw failure("cannot connect to " + node, node.endpoint.lookupFailure(), false);
-    SSLSocketFactory sockets = sockets(node);
-    Connection connection = node.takeIdle(sockets);
-    boolean isOpen = connection != null;
-    if (!isOpen) connection = new Connection(sockets);
-    Cancellation.lend(connection);
-    if (isOpen) return connection;
-    lifetime.adopt(connection);
-    try {
-      connection.open(node.endpoint, node.address, (int) patience);
-      return connection;
-    } catch (IOException cause) {
-      connection.close();
-      throw failure("cannot connect to " + node, cause, false);
-    }
-  }
-
-  private static Failure failure(String message, IOException cause, boolean wasSent) {
-    // A refused certificate ends the handshake, so the node has read no request.
-    if (Handshake.isRefusal(cause)) {
-      String reason = ", because a certificate was refused: " + cause;
-      return new Failure(new TenonException(Kind.DENIED, message + reason, cause));
-    }
-    return new Failure(new TenonException(Kind.UNAVAILABLE, message + ": " + cause, cause).inDoubt(wasSent));
+    return http.exchange(node, HEALTH, null, patience).json.is("ok");
   }
 }

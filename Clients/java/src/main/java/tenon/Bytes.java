@@ -3,7 +3,6 @@ package tenon;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.nio.ByteBuffer;
-import java.nio.CharBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.util.Arrays;
 import java.util.Base64;
@@ -11,6 +10,9 @@ import tenon.TenonException.Kind;
 
 /** An immutable key or value. Keys are sorted by their unsigned bytes. */
 public final class Bytes implements Comparable<Bytes> {
+  /** The character that stands for bytes that are not UTF-8. */
+  private static final char REPLACEMENT = 0xFFFD;
+
   final byte[] array;
 
   Bytes(byte[] array) { this.array = array; }
@@ -21,12 +23,14 @@ public final class Bytes implements Comparable<Bytes> {
    * @throws IllegalArgumentException if the text has half a surrogate pair, which UTF-8 cannot encode
    */
   public static Bytes of(String text) {
-    try {
-      ByteBuffer encoded = UTF_8.newEncoder().encode(CharBuffer.wrap(text.toCharArray()));
-      return new Bytes(Arrays.copyOf(encoded.array(), encoded.limit()));
-    } catch (CharacterCodingException cause) {
-      throw new IllegalArgumentException("the text has half a surrogate pair: cut it between code points", cause);
+    for (int place = 0; place < text.length(); place++) {
+      if (!Character.isSurrogate(text.charAt(place))) continue;
+      if (Character.isBmpCodePoint(text.codePointAt(place))) {
+        throw new IllegalArgumentException("the text has half a surrogate pair: cut it between code points");
+      }
+      place++;
     }
+    return new Bytes(text.getBytes(UTF_8));
   }
 
   /** Returns a copy of the array. */
@@ -68,6 +72,15 @@ public final class Bytes implements Comparable<Bytes> {
 
   @Override public int hashCode() { return Arrays.hashCode(array); }
 
+  /** Returns a key for a message. A tuple appears as the list of its parts. */
+  String shown() {
+    try {
+      return array.length > 0 && array[0] >= 0 && array[0] < ' ' ? Tuple.unpack(this).toString() : toString();
+    } catch (TenonException noTuple) {
+      return toString();
+    }
+  }
+
   Bytes followedBy(int last) {
     byte[] longer = Arrays.copyOf(array, array.length + 1);
     longer[array.length] = (byte) last;
@@ -76,6 +89,8 @@ public final class Bytes implements Comparable<Bytes> {
 
   /** Returns the bytes, decoded from UTF-8. Other bytes are a MALFORMED_VALUE. */
   String text() {
+    String lenient = toString();
+    if (lenient.indexOf(REPLACEMENT) < 0) return lenient;
     try {
       return UTF_8.newDecoder().decode(ByteBuffer.wrap(array)).toString();
     } catch (CharacterCodingException cause) {

@@ -2,7 +2,10 @@ package tenon;
 
 import java.time.Duration;
 import java.util.*;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
+import tenon.Attempts.Reply;
+import tenon.Attempts.Request;
 
 /**
  * Sends the operations of a keyspace. Without a deadline, each has the whole timeout. Without {@code at}, reads see
@@ -35,42 +38,102 @@ record Calls(Transport transport, String keyspace, long timeout, Long deadline, 
         .with("keepLifetime", lifetime == null && keeps ? null : keeps);
   }
 
-  Json run(Json body, boolean isWrite) {
-    var request = new Attempts.Request("POST", "/v1/op", "", body.with("keyspace", keyspace), isWrite, 0);
-    return transport.send(request, end()).json();
+  <T> T run(Call<T> call) { return call.result().apply(transport.send(call.request(), end())); }
+
+  <T> CompletableFuture<T> start(Call<T> call) { return FutureCall.start(transport, call, end()); }
+
+  /** Runs an operation in JSON, if possible at the leader of {@code key}, which may be null. */
+  Json run(Json body, Bytes key, boolean isWrite) { return run(call(body, key, isWrite)); }
+
+  Call<Json> call(Json body, Bytes key, boolean isWrite) {
+    return new Call<>(request(body, key, isWrite), Reply::json);
   }
 
-  List<Optional<Item>> getMany(List<Bytes> keys) {
-    if (keys.isEmpty()) return List.of();
-    Json request = new Json().with("op", "getMany").with("keys64", keys.stream().map(Bytes::base64).toList());
-    List<Json> items = run(request.with("at", at), false).list("items");
-    return IntStream.range(0, keys.size()).mapToObj(place -> items.get(place).item(keys.get(place))).toList();
+  Call<Optional<Item>> get(Bytes key) {
+    if (at != null) return many(List.of(key)).map(items -> items.get(0));
+    return new Call<>(new Request(Operation.get(keyspace, key), false, 0), reply -> {
+      if (reply.items() == null) return reply.json().list("items").get(0).item(key);
+      return reply.items().isEmpty() ? Optional.empty() : Optional.of(reply.items().get(0));
+    });
   }
 
-  Page page(Range keys, int limit, String after, boolean reverse) {
+  /** Reads at least one key. */
+  Call<List<Optional<Item>>> getMany(List<Bytes> keys) {
+    return keys.size() == 1 ? get(keys.get(0)).map(List::of) : many(keys);
+  }
+
+  Call<Long> put(Bytes key, Bytes value, Condition condition, Duration lifetime) {
+    if (condition.json != null || lifetime != null) {
+      Json request = operation("put", key, lifetime).with("value64", value.base64()).with("if", condition.json);
+      return call(request, key, true).map(answer -> answer.number("version"));
+    }
+    return new Call<>(new Request(Operation.put(keyspace, key, value), true, 0),
+        reply -> reply.items() == null ? reply.json().number("version") : reply.items().get(0).version());
+  }
+
+  Call<Boolean> delete(Bytes key, Condition condition) {
+    return call(operation("delete", key, null).with("if", condition.json), key, true).map(answer -> answer.is("found"));
+  }
+
+  Call<Long> add(Bytes key, long amount, long min, long max, Duration lifetime, boolean keepsExpiry) {
+    Json request = addition("add", key, amount, min, max, lifetime, keepsExpiry);
+    return call(request, key, true).map(answer -> answer.number("value"));
+  }
+
+  Call<Page> page(Range keys, int limit, String after, boolean reverse) {
     Json request = keys.json().with("op", "page").with("limit", limit).with("after", after).with("reverse", reverse);
-    Json answer = run(request.with("at", at), false);
-    return new Page(items(answer), answer.text("next"));
+    return new Call<>(request(request.with("at", at), keys.from(), false),
+        reply -> new Page(items(reply), reply.json().text("next")));
+  }
+
+  /** Returns the version of a snapshot. */
+  Call<Long> snapshot(List<Range> ranges) {
+    Json request = new Json().with("op", "snapshot").with("of", ranges.stream().map(Range::json).toList());
+    return call(request, ranges.get(0).from(), false).map(answer -> answer.number("version"));
   }
 
   /** Reads a range. The token of each page carries the instant of the first page. */
   List<Item> scan(Range keys, int limit, boolean reverse) {
     if (limit > 0 && limit <= PAGE_ITEMS) {
       // A page needs only the tablets that it reaches, but large values can end it early.
-      Page first = page(keys, limit, null, reverse);
+      Page first = run(page(keys, limit, null, reverse));
       if (first.next() == null || first.items().size() == limit) return first.items();
     }
     List<Item> items = new ArrayList<>();
     for (String token = null; items.size() != limit && !keys.from().equals(keys.to()); ) {
       Json request = keys.json().with("op", "scan").with("limit", Math.min(limit - items.size(), PAGE_ITEMS));
-      Json answer = run(request.with("page", token).with("reverse", reverse).with("at", at), false);
-      items.addAll(items(answer));
-      if ((token = answer.text("page")) == null) break;
+      request.with("page", token).with("reverse", reverse).with("at", at);
+      Bytes near = items.isEmpty() ? keys.from() : items.get(items.size() - 1).key();
+      Reply reply = transport.send(request(request, near, false), end());
+      items.addAll(items(reply));
+      if ((token = reply.json().text("page")) == null) break;
     }
     return items;
   }
 
-  private static List<Item> items(Json answer) {
+  /** Searches an index. If one answer is not enough, all pages are read again at one version. */
+  <T> Found<T> find(Search<T> search) {
+    Range keys = search.table.keys();
+    if (at != null) return search.collect(request -> run(request.with("at", at), keys.from(), false));
+    Found<T> first = search.firstPage(request -> run(request, keys.from(), false));
+    return search.isCompleteWith(first) ? first : reading(run(snapshot(List.of(keys))), deadline).find(search);
+  }
+
+  private Call<List<Optional<Item>>> many(List<Bytes> keys) {
+    Json request = new Json().with("op", "getMany").with("keys64", keys).with("at", at);
+    return call(request, keys.get(0), false).map(answer -> {
+      List<Json> items = answer.list("items");
+      return IntStream.range(0, keys.size()).mapToObj(place -> items.get(place).item(keys.get(place))).toList();
+    });
+  }
+
+  private Request request(Json body, Bytes key, boolean isWrite) {
+    return new Request(Operation.of(keyspace, key, body), isWrite, 0);
+  }
+
+  private static List<Item> items(Reply reply) { return reply.items() != null ? reply.items() : items(reply.json()); }
+
+  static List<Item> items(Json answer) {
     return answer.list("items").stream()
         .map(item -> new Item(item.bytes("key"), item.bytes("value"), item.number("version"))).toList();
   }

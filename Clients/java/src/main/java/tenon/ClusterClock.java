@@ -14,8 +14,13 @@ import java.util.regex.Pattern;
  * a refused attempt.
  */
 final class ClusterClock {
-  /** The headers Tenon-Time and Date of an answer. A missing header is empty. */
-  record Times(String agreed, String date) {}
+  /** The cluster's time in an answer, or 0, and its header Date, which can be empty. */
+  record Times(long agreed, String date) {
+    /** Takes the headers Tenon-Time and Date. */
+    Times(String seconds, String date) {
+      this(SECONDS.matcher(seconds).matches() ? Long.parseLong(seconds) * 1_000 : 0, date);
+    }
+  }
 
   private record Offsets(long wall, long monotonic) {}
 
@@ -58,7 +63,7 @@ final class ClusterClock {
     long shown = status == 503 ? 0 : read(times); // A starting node does not know the cluster's time.
     boolean wasAhead = shown != 0 && !needsDate && askedAt > shown + HEADER_LAG_MAX;
     if (wasAhead || shown > now()) set(shown);
-    if (status < 500) isSet = true; // A higher status can come from a proxy that reaches no node.
+    if (status < 500 && !isSet) isSet = true; // A higher status can come from a proxy that reaches no node.
   }
 
   /** Takes the times of an answer that refuses a key as ahead. Without a time, it undoes a wall clock's jump. */
@@ -69,14 +74,14 @@ final class ClusterClock {
 
   /** Returns the time that counts, or 0 for none. The first Tenon-Time ends the use of Date. */
   private long read(Times times) {
-    if (!SECONDS.matcher(times.agreed).matches()) return needsDate ? millis(times.date) : 0;
-    needsDate = false;
-    return Long.parseLong(times.agreed) * 1_000;
+    if (times.agreed == 0) return needsDate && !times.date.isEmpty() ? millis(times.date) : 0;
+    if (needsDate) needsDate = false;
+    return times.agreed;
   }
 
   private void set(long now) { offsets = new Offsets(now - System.currentTimeMillis(), now - Transport.now()); }
 
-  /** Returns 0 for a missing or unreadable header. */
+  /** Returns 0 for an unreadable header. */
   private static long millis(String date) {
     try {
       return DateTimeFormatter.RFC_1123_DATE_TIME.parse(date, Instant::from).toEpochMilli();

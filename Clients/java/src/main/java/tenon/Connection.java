@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.*;
 import java.net.*;
+import java.nio.ByteBuffer;
 import java.util.*;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -20,9 +21,11 @@ import javax.net.ssl.SSLSocketFactory;
 final class Connection {
   /** The end of an answer's body, in the place of a byte. */
   static final int END = -1;
+  /** The status of an answer after which the connection carries frames. */
+  static final int UPGRADED = 101;
   private static final int LINE_BYTES_MAX = 128 << 10, HEADERS_MAX = 256;
   /** A request up to this size fits into the socket's buffer, so that its write cannot block. */
-  private static final int BUFFER_BYTES = 16 << 10;
+  static final int BUFFER_BYTES = 16 << 10;
   private static final Pattern DECIMAL = Pattern.compile("\\d{1,9}"), HEXADECIMAL = Pattern.compile("\\p{XDigit}{1,7}");
 
   /** The certificates of the connection; null for plain HTTP. */
@@ -74,9 +77,31 @@ final class Connection {
       headers.put(line.substring(0, colon).toLowerCase(Locale.ROOT), line.substring(colon + 1).strip());
     }
     hasMoreChunks = header("transfer-encoding").equalsIgnoreCase("chunked");
-    bytesLeft = hasMoreChunks ? 0 : number(header("content-length"), 10);
-    return number(status.length > 1 ? status[1] : "", 10);
+    int code = number(status.length > 1 ? status[1] : "", 10);
+    bytesLeft = hasMoreChunks || code == UPGRADED ? 0 : number(header("content-length"), 10);
+    return code;
   }
+
+  /** Lets each later read wait for this time. */
+  void limitReads(int silenceMillis) throws IOException { socket.setSoTimeout(silenceMillis); }
+
+  /** Reads at least one byte after an upgrade. */
+  void read(ByteBuffer target) throws IOException {
+    int count = Math.min(filled - place, target.remaining());
+    if (count > 0) {
+      target.put(buffer, place, count);
+      place += count;
+      return;
+    }
+    count = in.read(target.array(), target.position(), target.remaining());
+    if (count < 0) throw new EOFException("the connection was closed");
+    target.position(target.position() + count);
+  }
+
+  /** Writes bytes after an upgrade. They can stay in a buffer until {@link #flush}. */
+  void write(byte[] bytes) throws IOException { out.write(bytes); }
+
+  void flush() throws IOException { out.flush(); }
 
   /** Lets each read of a stream ask {@code keepsWaiting} at this interval, with the start of the silence. */
   void checkSilence(int intervalMillis, LongPredicate keepsWaiting) throws IOException {

@@ -18,9 +18,9 @@ final class Epochs {
   private final Predicate<Node> ask;
   private final AtomicLong newest = new AtomicLong();
   private final Mutex mutex = new Mutex();
-  private long askedAt;
-  private boolean isInDoubt = true;
-  private RollCall awaited;
+  private volatile long askedAt;
+  private volatile boolean isInDoubt = true;
+  private volatile RollCall awaited;
 
   /** {@code ask} sends a request to a node, and returns whether the node has answered. */
   Epochs(Nodes nodes, Lifetime lifetime, Predicate<Node> ask) {
@@ -33,9 +33,11 @@ final class Epochs {
   long newest() { return newest.get(); }
 
   /** Takes the header Tenon-Epoch of an answer. Returns the epoch, or 0 for none. */
-  long note(String header) {
-    long epoch = NUMBER.matcher(header).matches() ? Long.parseLong(header) : 0;
-    newest.accumulateAndGet(epoch, Math::max);
+  long note(String header) { return note(NUMBER.matcher(header).matches() ? Long.parseLong(header) : 0); }
+
+  /** Takes the epoch of a frame, and returns it. */
+  long note(long epoch) {
+    if (epoch > newest()) newest.accumulateAndGet(epoch, Math::max);
     return epoch;
   }
 
@@ -47,9 +49,16 @@ final class Epochs {
 
   /** Asks the nodes if that is due. A silent node costs a call at most half of its time. */
   void refresh(long deadline) {
-    if (nodes.all().size() == 1 && nodes.names.isEmpty()) return;
+    if (isSettled()) return;
     long now = Transport.now();
-    mutex.get(this::askIfDue).await(now + (deadline - now) / 2);
+    awaited.await(now + (deadline - now) / 2);
+  }
+
+  /** Asks the nodes if that is due, and returns whether an attempt may start without a wait. */
+  boolean isSettled() {
+    if (nodes.all().size() == 1 && nodes.names.isEmpty()) return true;
+    boolean isDue = isInDoubt || Transport.now() - askedAt > INTERVAL;
+    return (isDue ? mutex.get(this::askIfDue) : awaited).isOver();
   }
 
   private RollCall askIfDue() {

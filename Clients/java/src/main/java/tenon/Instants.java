@@ -25,6 +25,8 @@ final class Instants {
     return TEXT.format(instant.plusNanos(instant.isBefore(Instant.EPOCH) ? HALF_MILLI_NANOS - 1 : HALF_MILLI_NANOS));
   }
 
+  static long millisRoundedUp(Instant instant) { return instant.plusNanos(2 * HALF_MILLI_NANOS - 1).toEpochMilli(); }
+
   static Instant parsed(String text) { return OffsetDateTime.parse(text).toInstant(); }
 
   /**

@@ -12,6 +12,11 @@ record Json(Map<String, Object> fields) {
     return this;
   }
 
+  Json copy() { return new Json(new LinkedHashMap<>(fields)); }
+
+  /** Returns an empty object unless this is an answer of a node. */
+  Json ifTenons() { return is("ok") || has("outcome") ? this : new Json(); }
+
   boolean has(String name) { return fields.containsKey(name); }
 
   boolean is(String name) { return Boolean.TRUE.equals(fields.get(name)); }
@@ -19,7 +24,10 @@ record Json(Map<String, Object> fields) {
   String text(String name) { return fields.get(name) instanceof String text ? text : null; }
 
   /** Returns a number, or a version in a string; 0 if the field is absent. */
-  long number(String name) { return Long.parseLong(fields.getOrDefault(name, 0).toString()); }
+  long number(String name) {
+    Object value = fields.getOrDefault(name, 0L);
+    return value instanceof Long number ? number : Long.parseLong(value.toString());
+  }
 
   /** Returns a field that is text, or base64 under the name with the suffix 64; null if both are absent. */
   Bytes bytes(String name) {
@@ -29,7 +37,10 @@ record Json(Map<String, Object> fields) {
 
   Json object(String name) { return of(fields.get(name)); }
 
-  List<Json> list(String name) { return ((List<?>) fields.get(name)).stream().map(Json::of).toList(); }
+  /** Returns a list of objects, which is empty if the field is absent. */
+  List<Json> list(String name) {
+    return fields.get(name) instanceof List<?> items ? items.stream().map(Json::of).toList() : List.of();
+  }
 
   /** Returns the value of an answer with the field {@code found}. */
   Optional<Item> item(Bytes key) {

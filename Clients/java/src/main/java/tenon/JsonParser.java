@@ -12,6 +12,7 @@ final class JsonParser {
   static final int DIGITS_MAX = 10_000;
   /** The characters that have a short escape, and the letters of these escapes. */
   static final String ESCAPED = "\"\\/\b\f\n\r\t", ESCAPES = "\"\\/bfnrt";
+  private static final int LONG_DIGITS = 18;
   private static final String SPACES = " \t\r\n", WORD_ENDS = ",]}" + SPACES;
   private static final Pattern NUMBER = Pattern.compile("-?(?:0|[1-9]\\d*)(?:\\.\\d+)?(?:[eE][+-]?\\d{1,9})?");
 
@@ -77,6 +78,7 @@ final class JsonParser {
   }
 
   private Object number(String word) {
+    if (isSmallInteger(word)) return Long.valueOf(word);
     if (!NUMBER.matcher(word).matches()) {
       place -= word.length();
       throw missing("a value");
@@ -90,8 +92,20 @@ final class JsonParser {
     return isLong ? Long.valueOf(number.longValue()) : number;
   }
 
+  /** Whether a word is a positive integer that fits into a long for certain. */
+  private static boolean isSmallInteger(String word) {
+    if (word.isEmpty() || word.length() > LONG_DIGITS || word.charAt(0) == '0') return false;
+    for (int index = 0; index < word.length(); index++) {
+      if (word.charAt(index) < '0' || word.charAt(index) > '9') return false;
+    }
+    return true;
+  }
+
   private String string() {
-    var out = new StringBuilder();
+    int start = place;
+    while (place < text.length() && text.charAt(place) != '"' && text.charAt(place) != '\\') place++;
+    if (place < text.length() && text.charAt(place) == '"') return text.substring(start, place++);
+    var out = new StringBuilder().append(text, start, place);
     for (char each = next(); each != '"'; each = next()) out.append(each == '\\' ? unescaped() : each);
     return out.toString();
   }

@@ -58,11 +58,15 @@ final class JsonWriter {
 
   private void writeText(String text) {
     out.append('"');
-    for (char each : text.toCharArray()) {
-      if (each >= ' ' && each != '"' && each != '\\' && each != '/') out.append(each);
-      else writeEscape(each);
+    int start = 0;
+    for (int place = 0; place < text.length(); place++) {
+      char each = text.charAt(place);
+      if (each >= ' ' && each != '"' && each != '\\' && each != '/') continue;
+      out.append(text, start, place);
+      writeEscape(each);
+      start = place + 1;
     }
-    out.append('"');
+    out.append(start == 0 ? text : text.substring(start)).append('"');
   }
 
   private void writeEscape(char character) {

@@ -6,10 +6,11 @@ import java.util.concurrent.LinkedBlockingDeque;
 import java.util.concurrent.atomic.AtomicLong;
 import javax.net.ssl.SSLSocketFactory;
 
-/** One address of an endpoint, with its idle connections. Times are milliseconds. */
+/** One address of an endpoint, with its link for frames and its idle connections for HTTP. Times are milliseconds. */
 final class Node {
   /** A node closes a connection after 120 idle seconds. A write on it would have an unknown outcome. */
-  private static final int IDLE_MAX = 100_000, IDLE_CONNECTIONS_MAX = 256;
+  static final int IDLE_MAX = 100_000;
+  private static final int IDLE_CONNECTIONS_MAX = 256;
 
   final Endpoint endpoint;
   /** Null while no lookup of the name has succeeded. */
@@ -17,6 +18,9 @@ final class Node {
   final BlockingDeque<Connection> idle = new LinkedBlockingDeque<>(IDLE_CONNECTIONS_MAX);
   /** The times at which a watch has last asked whether the node lives, and has got no answer. */
   final AtomicLong checkedAt = new AtomicLong(Long.MIN_VALUE), silentAt = new AtomicLong(Long.MIN_VALUE);
+  final Upgrade upgrade = new Upgrade();
+  /** Until this time, no hint leads to the node. */
+  volatile long avoidedUntil = Long.MIN_VALUE;
   private volatile boolean isRetired;
 
   Node(Endpoint endpoint, InetAddress address) {
@@ -41,12 +45,19 @@ final class Node {
     if (isRetired) closeIdle();
   }
 
+  /** Keeps a link for all later operations. */
+  void keep(FrameLink link) {
+    upgrade.succeed(link);
+    if (isRetired) link.retire();
+  }
+
   void closeIdle() { for (Connection each = idle.poll(); each != null; each = idle.poll()) each.close(); }
 
   /** Closes the idle connections, and keeps no further ones. */
   void retire() {
     isRetired = true;
     closeIdle();
+    upgrade.retireLink();
   }
 
   @Override public String toString() {

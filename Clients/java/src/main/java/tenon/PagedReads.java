@@ -12,15 +12,21 @@ public abstract sealed class PagedReads implements Reads permits Keyspace, Snaps
     this.ranges = ranges;
   }
 
+  @Override public Optional<Item> get(Bytes key) { return calls.run(getCall(key)); }
+
   @Override public List<Optional<Item>> getMany(List<Bytes> keys) {
-    keys.forEach(key -> require(Range.only(key)));
-    return calls.getMany(keys);
+    return keys.isEmpty() ? List.of() : calls.run(getManyCall(keys));
   }
 
   /** Reads up to {@code limit} items, at most 10,000. {@code after} is null, or the cursor of the previous page. */
   public Page page(Range keys, int limit, String after, boolean reverse) {
-    require(keys);
-    return calls.page(keys, limit, after, reverse);
+    return calls.run(pageCall(keys, limit, after, reverse));
+  }
+
+  /** Searches an index, at one instant. A snapshot must include {@link Table#keys}. */
+  public <T> Found<T> find(Search<T> search) {
+    require(search.table.keys());
+    return calls.find(search);
   }
 
   @Override public List<Item> scan(Range keys, int limit, boolean reverse) {
@@ -30,6 +36,23 @@ public abstract sealed class PagedReads implements Reads permits Keyspace, Snaps
 
   /** Returns a copy for one call that starts later, but whose timeout counts from now. */
   abstract PagedReads startingNow();
+
+  Call<Optional<Item>> getCall(Bytes key) {
+    require(key);
+    return calls.get(key);
+  }
+
+  Call<List<Optional<Item>>> getManyCall(List<Bytes> keys) {
+    keys.forEach(this::require);
+    return calls.getMany(List.copyOf(keys));
+  }
+
+  Call<Page> pageCall(Range keys, int limit, String after, boolean reverse) {
+    require(keys);
+    return calls.page(keys, limit, after, reverse);
+  }
+
+  private void require(Bytes key) { if (this instanceof Snapshot) require(Range.only(key)); }
 
   private void require(Range keys) {
     if (ranges.stream().anyMatch(each -> each.covers(keys))) return;

@@ -41,6 +41,18 @@ public record Range(Bytes from, Bytes to) {
     return reverse ? new Range(last, to) : new Range(from, last.followedBy(0));
   }
 
+  /** Returns the keys that lie in both ranges; null for none. */
+  Range overlap(Range other) {
+    Bytes start = from.compareTo(other.from) >= 0 ? from : other.from;
+    Bytes end = to == null || other.to != null && other.to.compareTo(to) < 0 ? other.to : to;
+    return end == null || start.compareTo(end) < 0 ? new Range(start, end) : null;
+  }
+
+  static Range of(Json json) {
+    if (json.bytes("prefix") != null) return prefix(json.bytes("prefix"));
+    return new Range(Objects.requireNonNullElse(json.bytes("from"), ALL.from), json.bytes("to"));
+  }
+
   Json json() { return new Json().with("from64", from).with("to64", to); }
 
   /** Returns the same keys as sorted ranges that neither touch nor overlap. */

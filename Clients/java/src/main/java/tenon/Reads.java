@@ -20,9 +20,12 @@ public interface Reads {
   /** Reads a key that is text. */
   default Optional<Item> get(String key) { return get(Bytes.of(key)); }
 
-  /** Reads a value that is JSON, as {@link Bytes#decoded} does. */
-  default <T> Optional<T> get(Bytes key, Class<T> type) { return get(key).map(item -> item.decoded(type)); }
+  /** Reads a value that is JSON, as {@link Bytes#decoded} does. A stored {@code null} is a MALFORMED_VALUE. */
+  default <T> Optional<T> get(Bytes key, Class<T> type) { return get(key).map(item -> item.present(type)); }
 
   /** Reads a value that is JSON, under a key that is text. */
   default <T> Optional<T> get(String key, Class<T> type) { return get(Bytes.of(key), type); }
+
+  /** Reads the record with this ID. */
+  default <T> Optional<T> get(Table<T> table, Object id) { return get(table.key(id)).map(table::decoded); }
 }

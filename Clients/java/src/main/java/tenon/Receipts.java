@@ -1,45 +1,64 @@
 package tenon;
 
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import tenon.TenonException.Kind;
 
-/** The values of business keys. A receipt has the digest of a request, and the result of its work. */
-final class Receipts {
-  /** The longest TTL. A receipt without a TTL would get the keyspace's default, and its work could run again. */
-  private static final Duration LIFETIME = Duration.ofDays(36_525);
+/** One call under a business key. The node stores the receipt, and compares the requests. */
+final class Receipts<T, E extends Exception> {
+  private final Bytes key;
+  private final String request;
+  private final Duration lifetime;
+  private final Class<T> type;
+  private final Transaction.Work<?, E> work;
+  private Transaction lastRun;
 
-  private Receipts() {}
-
-  /**
-   * Returns a function that runs {@code work} and stores a receipt, unless the key has a receipt. The first call reads
-   * its result from the receipt, too. So a result that a repetition could not read is never committed.
-   */
-  static <T, E extends Exception> Transaction.Work<T, E> guard(
-      Bytes key, Object request, Duration lifetime, Class<T> type, Transaction.Work<?, E> work) {
-    String digest = sha256(JsonWriter.request(request)).base64();
-    return tx -> {
-      Bytes stored = tx.get(key).map(Item::value).orElse(null);
-      if (stored == null) {
-        Json fresh = new Json().with("request", digest);
-        fresh.fields().put("result", work.run(tx));
-        stored = Json.encoded(fresh);
-        tx.put(key, stored, lifetime == null ? LIFETIME : lifetime);
-      }
-      Json receipt = Json.parse(stored.toString());
-      if (!receipt.has("request")) throw Kind.MALFORMED_VALUE.error("the value of " + key + " is no receipt");
-      if (digest.equals(receipt.text("request"))) return JsonReader.read(receipt.fields().get("result"), type);
-      throw Kind.KEY_REUSED.error("another request has run under the key " + key).naming(key, Optional.empty());
-    };
+  Receipts(Bytes key, Object request, Duration lifetime, Class<T> type, Transaction.Work<?, E> work) {
+    this.key = key;
+    this.request = JsonWriter.request(request).toString();
+    this.lifetime = lifetime;
+    this.type = type;
+    this.work = work;
   }
 
-  private static Bytes sha256(Bytes bytes) {
-    try {
-      return new Bytes(MessageDigest.getInstance("SHA-256").digest(bytes.array));
-    } catch (NoSuchAlgorithmException error) {
-      throw new AssertionError("each JDK has SHA-256", error);
+  /** Returns the stored outcome, or else runs the work. The calls must have one deadline. */
+  T run(Calls calls, boolean keepsDecline) throws E {
+    while (true) {
+      try {
+        return Transaction.run(calls, tx -> runUnlessStored(calls, tx));
+      } catch (TenonException error) {
+        // If another call has stored a receipt meanwhile, the next run finds it.
+        if (!keepsDecline || !lastRun.wasDeclinedWith(error) || storeDecline(calls, error)) throw error;
+      }
     }
   }
+
+  private T runUnlessStored(Calls calls, Transaction tx) throws E {
+    lastRun = tx;
+    Json stored = calls.run(receipt(null), key, false);
+    if (stored.is("found")) return outcome(stored);
+    tx.requireAbsent(key);
+    Bytes result = Json.encoded(work.run(tx));
+    tx.addStep(receipt(lifetime).with("result", result.toString()));
+    // The first call also reads its result from JSON. So a result that a repetition could not read is never committed.
+    return result.decoded(type);
+  }
+
+  private T outcome(Json stored) {
+    Bytes declined = stored.bytes("declined");
+    if (declined != null) {
+      String message = key.shown() + " remembers that the sum of " + declined.shown() + " would have left its bounds";
+      throw Kind.CONDITION_FAILED.error(message).naming(declined, Optional.empty());
+    }
+    Bytes result = stored.bytes("result");
+    return result == null ? JsonReader.read(null, type) : result.decoded(type);
+  }
+
+  private boolean storeDecline(Calls calls, TenonException decline) {
+    Json step = receipt(lifetime).with("declined64", decline.failedKey().orElseThrow());
+    return calls.run(new Json().with("op", "txn").with("then", List.of(step)), key, true).is("succeeded");
+  }
+
+  private Json receipt(Duration expiry) { return Calls.operation("receipt", key, expiry).with("request", request); }
 }

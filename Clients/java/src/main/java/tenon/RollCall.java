@@ -15,7 +15,7 @@ final class RollCall {
   private final ReentrantLock mutex = new ReentrantLock();
   private final java.util.concurrent.locks.Condition changed = mutex.newCondition();
   private volatile int missing;
-  private long end = Transport.now() + FIRST_WAIT;
+  private volatile long end = Transport.now() + FIRST_WAIT;
 
   /** {@code ask} sends a request to a node, and returns whether the node has answered. */
   RollCall(Nodes nodes, Lifetime lifetime, Predicate<Node> ask) {
@@ -26,9 +26,11 @@ final class RollCall {
     for (Endpoint name : nodes.names) start(() -> nodes.lookUp(name).forEach(this::call));
   }
 
+  /** Whether each node has answered, has failed, or has used up its time. */
+  boolean isOver() { return missing == 0 || Transport.now() >= end; }
+
   /** Waits until each node has answered, has failed, or has used up its time. */
   void await(long latestEnd) {
-    if (missing == 0) return;
     mutex.lock();
     try {
       for (long rest; missing > 0 && (rest = Math.min(end, latestEnd) - Transport.now()) > 0; ) {

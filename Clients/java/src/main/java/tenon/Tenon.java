@@ -51,11 +51,13 @@ public final class Tenon implements AutoCloseable {
   }
 
   /** Returns a keyspace, without a request. Each of its calls may take 10 s, with all attempts. */
-  public Keyspace keyspace(String name) { return new Keyspace(new Calls(transport, name, TIMEOUT_MILLIS, null, null)); }
+  public Keyspace keyspace(String name) {
+    return new Keyspace(new Calls(transport, name, TIMEOUT_MILLIS, null, null), false);
+  }
 
   /**
-   * Ends the client's watches, running calls, futures, threads and connections. A lock is no longer renewed, and stays
-   * taken until its lease ends. So close locks first.
+   * Ends the client's consumers, watches, running calls, futures, threads and connections. Consumers get 5 s to return
+   * their jobs. A lock is no longer renewed, and stays taken until its lease ends. So close locks first.
    */
   @Override public void close() { transport.close(); }
 

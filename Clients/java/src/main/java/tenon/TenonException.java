@@ -13,18 +13,19 @@ public final class TenonException extends RuntimeException {
     /** No answer came before the timeout, for example because a majority is missing. */ UNAVAILABLE,
     /** A node or a quota has refused the request until the timeout: try again later. */ OVERLOADED,
     /** Other clients locked or changed the keys until the timeout: try again. */ CONFLICT,
-    /** The lock has expired or was deleted. Another process may have it now. */ LOCK_LOST,
+    /** The lock or the job has expired or was deleted. Another process may have it now. */ LOCK_LOST,
     /** The request is wrong. A repetition fails as well. */ INVALID,
     /** A key, a value, a transaction or an answer is too large. */ TOO_LARGE,
     /** The disk of the node is full. Reads and deletes still work. */ DISK_FULL,
     /** The keyspace is full. Reads and deletes still work. */ QUOTA_EXCEEDED,
     /** The tablet no longer knows whether the write happened: read the key. */ SESSION_EXPIRED,
     /** The version or the position is older than the keyspace's retention. */ HISTORY_GONE,
-    /** The bytes are not the text, tuple, JSON or receipt that the call expects. */ MALFORMED_VALUE,
+    /** The bytes are not the text, tuple, JSON, whole number or receipt that the call expects. */ MALFORMED_VALUE,
     /** Another request has already run under the key of {@link Keyspace#once}. */ KEY_REUSED,
     /** The token or a certificate is not valid, or lacks the right for this request. */ DENIED,
     /** The thread was interrupted. Its interrupt status stays set. */ CANCELLED,
-    /** A cause that this release of the library does not know. */ OTHER;
+    /** A cause that this release of the library does not know. */ OTHER,
+    /** Another record has the same ID, or the same value in a unique index. */ NOT_UNIQUE;
 
     TenonException error(String message) { return new TenonException(this, message, null); }
   }
@@ -39,6 +40,7 @@ public final class TenonException extends RuntimeException {
   private Outcome outcome = Outcome.NOT_APPLIED;
   private transient Bytes failedKey;
   private transient Item current;
+  private boolean isRefusal;
 
   TenonException(Kind kind, String message, Throwable cause) {
     super(message, cause);
@@ -51,7 +53,7 @@ public final class TenonException extends RuntimeException {
   /** Returns whether the failed write may have taken effect. */
   public Outcome outcome() { return outcome; }
 
-  /** Returns the key whose condition, bound, lock or receipt has stopped the write. */
+  /** Returns the key whose condition, bound, lock, receipt or unique value has stopped the write. */
   public Optional<Bytes> failedKey() { return Optional.ofNullable(failedKey); }
 
   /** Returns the content of {@link #failedKey} at that time; empty if the key had no value. */
@@ -75,13 +77,32 @@ public final class TenonException extends RuntimeException {
   /** Whether another attempt, or another node, can succeed. */
   boolean isPassing() { return kind == Kind.UNAVAILABLE || kind == Kind.OVERLOADED || kind == Kind.CONFLICT; }
 
+  /** Whether reads that contradict each other can be the cause. */
+  boolean canFollowFromReads() { return isRefusal || kind == Kind.KEY_REUSED || kind == Kind.MALFORMED_VALUE; }
+
   /** Returns the error of a failed request. Its body may be null. */
   static TenonException of(Json answer, Json body) {
-    Kind kind = Arrays.stream(Kind.values())
+    Kind kind = kindOf(answer);
+    boolean isAboutKey = kind == Kind.CONDITION_FAILED || kind == Kind.KEY_REUSED || kind == Kind.MALFORMED_VALUE;
+    Bytes key = answer.bytes("key");
+    if (key == null && isAboutKey && body != null) key = body.bytes("key");
+    boolean isAddition = key != null && body != null && body.has("amount");
+    var error = isAddition && kind == Kind.MALFORMED_VALUE
+        ? Additions.malformed(key, answer.item(key)) : kind.error(answer.text("message"));
+    error.inDoubt(!"notApplied".equals(answer.text("outcome")));
+    return key == null ? error : error.naming(key, answer.item(key));
+  }
+
+  /** Returns the error of a table's rule that has refused a request within a transaction. */
+  static TenonException ofRefusal(Json refusal) {
+    TenonException error = of(refusal, null).inDoubt(false);
+    error.isRefusal = true;
+    return error;
+  }
+
+  private static Kind kindOf(Json answer) {
+    return Arrays.stream(Kind.values())
         .filter(each -> each.name().replace("_", "").equalsIgnoreCase(answer.text("error")))
         .findAny().orElse(Kind.OTHER);
-    var error = kind.error(answer.text("message")).inDoubt(!"notApplied".equals(answer.text("outcome")));
-    Bytes key = kind == Kind.CONDITION_FAILED && body != null ? body.bytes("key") : null;
-    return key == null ? error : error.naming(key, answer.item(key));
   }
 }

@@ -1,9 +1,9 @@
 package tenon;
 
-import static java.nio.charset.StandardCharsets.US_ASCII;
-
 import java.time.Duration;
+import java.time.Instant;
 import java.util.*;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import tenon.TenonException.Kind;
@@ -22,28 +22,27 @@ public final class Transaction implements Reads {
     T run(Transaction tx) throws E;
   }
 
-  private record Replay(Bytes value, boolean hasFailed) {}
-
-  private static final int READS_MAX = 4_096, NUMBER_BYTES_MAX = 20;
-
   private final Calls calls;
-  private final Map<Bytes, Optional<Item>> reads = new HashMap<>();
-  /** In these ranges, {@link #reads} has every key with a value. */
-  private List<Range> scanned = new ArrayList<>();
+  private final TransactionView view = new TransactionView();
   private final List<Json> steps = new ArrayList<>();
-  private final Map<Bytes, List<Json>> stepsOfKey = new HashMap<>();
   private final Map<Bytes, Bytes> holders = new HashMap<>();
   private final Mutex mutex = new Mutex();
   private boolean isOver;
+  /** Whether the run has read the newest values, even if its other reads have a version. */
+  private boolean hasNewestReads;
+  /** The error of a bound that has stopped the commit. */
+  private TenonException decline;
 
   private Transaction(Calls calls) { this.calls = calls; }
 
   @Override public List<Optional<Item>> getMany(List<Bytes> keys) {
     return running(() -> {
-      List<Bytes> missing = keys.stream().distinct().filter(key -> !knows(key)).toList();
-      var found = calls.getMany(missing).iterator();
-      missing.forEach(key -> reads.put(key, found.next()));
-      return keys.stream().map(this::item).toList();
+      List<Bytes> missing = keys.stream().distinct().filter(key -> !view.knows(key)).toList();
+      if (!missing.isEmpty()) {
+        var found = calls.run(calls.getMany(missing)).iterator();
+        missing.forEach(key -> view.noteRead(key, found.next()));
+      }
+      return keys.stream().map(view::item).toList();
     });
   }
 
@@ -57,13 +56,11 @@ public final class Transaction implements Reads {
     String cursor = null;
     // The run's own deletions can hide many stored keys, so the pages grow.
     for (int size = limit; items.size() != limit && !keys.from().equals(keys.to()); size *= 4) {
-      Page page = calls.page(keys, size = Math.min(size, Calls.PAGE_ITEMS), cursor, reverse);
+      size = Math.min(size, Calls.PAGE_ITEMS);
+      Page page = calls.run(calls.page(keys, size, cursor, reverse));
       cursor = page.next();
       Range passed = cursor == null ? keys : keys.upTo(page.items().get(page.items().size() - 1).key(), reverse);
-      items = take(page.items(), passed, limit, reverse);
-      if (reads.size() > READS_MAX) {
-        throw Kind.TOO_LARGE.error("a transaction can scan " + READS_MAX + " keys: use a snapshot");
-      }
+      items = view.takePage(page.items(), passed, limit, reverse);
       if (cursor == null) break;
     }
     return items;
@@ -89,7 +86,7 @@ public final class Transaction implements Reads {
   /** Deletes a key. */
   public void delete(Bytes key) { write(key, Calls.operation("delete", key, null)); }
 
-  /** Adds to a decimal number without reading it, so other additions cause no new run. */
+  /** Adds to a whole number without reading it, so other additions cause no new run. */
   public void add(Bytes key, long amount) { add(key, amount, Long.MIN_VALUE, Long.MAX_VALUE, null); }
 
   /** Adds like {@link Keyspace#add(Bytes, long, long, long, Duration)}. A sum out of bounds fails the transaction. */
@@ -109,7 +106,7 @@ public final class Transaction implements Reads {
 
   /** Stores a value under a new key, in the order of commits. The run cannot read it. */
   public void append(Bytes prefix, Bytes value) {
-    running(() -> steps.add(new Json().with("op", "append").with("prefix64", prefix).with("value64", value)));
+    addStep(new Json().with("op", "append").with("prefix64", prefix).with("value64", value));
   }
 
   /** Appends the {@linkplain Bytes#json JSON} of a record. */
@@ -117,6 +114,71 @@ public final class Transaction implements Reads {
 
   /** Lets the transaction fail as LOCK_LOST unless this lock of its keyspace is still held. */
   public void require(Lock lock) { running(() -> holders.put(lock.key(), Bytes.of(lock.holder()))); }
+
+  /** Searches an index. If another client changes the result, the function runs again. */
+  public <T> Found<T> find(Search<T> search) { return running(() -> tables().find(search)); }
+
+  /**
+   * Stores a record, or replaces the record with its ID. Stored fields that the record's class lacks are kept. If
+   * another record has the same value in a unique index, the call fails as NOT_UNIQUE.
+   */
+  public <T> void put(Table<T> table, T record) { putAll(table, List.of(record)); }
+
+  /** Stores several records like {@link #put(Table, Object)}, with one request. */
+  public <T> void putAll(Table<T> table, Collection<? extends T> records) {
+    changeRecords(tables -> tables.put(table, records.stream().map(Bytes::json).toList()));
+  }
+
+  /** Stores a new record. If its ID or one of its unique values exists, the call fails as NOT_UNIQUE. */
+  public <T> void insert(Table<T> table, T record) { insertAll(table, List.of(record)); }
+
+  /** Stores several new records, with one request. */
+  public <T> void insertAll(Table<T> table, Collection<? extends T> records) {
+    changeRecords(tables -> tables.insert(table, records.stream().map(Bytes::json).toList()));
+  }
+
+  /** Deletes the record with this ID, if it exists. */
+  public void delete(Table<?> table, Object id) { deleteAll(table, List.of(id)); }
+
+  /** Deletes several records, with one request. */
+  public void deleteAll(Table<?> table, Collection<?> ids) {
+    changeRecords(tables -> tables.delete(table, List.copyOf(ids)));
+  }
+
+  /** Adds a message to a queue, if the transaction is committed. */
+  public <M> void enqueue(MessageQueue<M> queue, M message) { addStep(enqueuing(queue, message)); }
+
+  /** Adds a message that no worker gets before this instant of the cluster's time. */
+  public <M> void enqueue(MessageQueue<M> queue, M message, Instant due) {
+    addStep(enqueuing(queue, message).with("dueAtMs", Math.max(Instants.millisRoundedUp(due), 0)));
+  }
+
+  /** Adds a message that is due after a delay, which counts from the cluster's present time. */
+  public <M> void enqueue(MessageQueue<M> queue, M message, Duration delay) {
+    ClusterClock clock = calls.transport().clock;
+    if (!clock.isSet()) calls.run(calls.get(queue.waiting())); // Each answer has the time.
+    enqueue(queue, message, Instant.ofEpochMilli(clock.now()).plus(delay));
+  }
+
+  /**
+   * Removes a job from its queue together with the writes of this transaction, which so happen exactly once. If another
+   * worker has taken the job, the call fails as LOCK_LOST.
+   */
+  public void finish(Job<?> job) {
+    if (get(job.key()).isEmpty()) {
+      throw Kind.LOCK_LOST.error("the job is finished, or its lease has ended").naming(job.key(), Optional.empty());
+    }
+    delete(job.key());
+  }
+
+  /** Adds a step that the run's reads do not see. */
+  void addStep(Json step) { running(() -> steps.add(step)); }
+
+  /** Counts a key as read without a value. */
+  void requireAbsent(Bytes key) { mutex.run(() -> view.noteRead(key, Optional.empty())); }
+
+  /** Whether a bound has stopped the commit of this run with this error. */
+  boolean wasDeclinedWith(TenonException error) { return error == decline; }
 
   /**
    * Runs {@code work} until a run is committed. If a run without writes fails its check, the next run reads at the
@@ -134,17 +196,15 @@ public final class Transaction implements Reads {
         result = work.run(tx);
       } catch (Exception error) {
         if (error instanceof InterruptedException) throw error;
-        Kind kind = error instanceof TenonException own ? own.kind() : null;
-        if (kind == Kind.HISTORY_GONE && earlier != null) {
+        if (error instanceof TenonException own && own.kind() == Kind.HISTORY_GONE && earlier != null) {
           earlier = null;
           continue;
         }
-        // Reads that contradict each other can be the cause of these errors.
-        boolean isSuspect = kind == null || kind == Kind.KEY_REUSED || kind == Kind.MALFORMED_VALUE;
-        if (!isSuspect || (outdated = tx.finish(false, earlier)) == null) throw error;
+        boolean isSuspect = !(error instanceof TenonException own) || own.canFollowFromReads();
+        if (!isSuspect || (outdated = tx.end(false, earlier)) == null) throw error;
         hasThrown = true;
       }
-      if (!hasThrown && (outdated = tx.finish(true, earlier)) == null) return result;
+      if (!hasThrown && (outdated = tx.end(true, earlier)) == null) return result;
       long pause = Transport.pauseAfter(failures);
       // A run that ends at the deadline would have an unknown outcome.
       if (Transport.now() + 2 * pause >= deadline) {
@@ -164,73 +224,33 @@ public final class Transaction implements Reads {
 
   private void write(Bytes key, Json step) {
     running(() -> {
-      steps.add(step);
-      return stepsOfKey.computeIfAbsent(key, absent -> new ArrayList<>()).add(step);
+      view.noteWrite(key, step);
+      return steps.add(step);
     });
   }
 
-  private boolean knows(Bytes key) {
-    return reads.containsKey(key) || scanned.stream().anyMatch(keys -> keys.contains(key));
-  }
+  private TableSteps tables() { return new TableSteps(calls, view, this::write); }
 
-  /** Returns a known key after the writes so far. */
-  private Optional<Item> item(Bytes key) {
-    Optional<Item> stored = reads.getOrDefault(key, Optional.empty());
-    if (!stepsOfKey.containsKey(key)) return stored;
-    return Optional.ofNullable(replay(key, stored).value).map(written -> new Item(key, written, 0));
-  }
-
-  /** Applies the writes of a key to its stored item. A failed addition changes nothing. */
-  private Replay replay(Bytes key, Optional<Item> stored) {
-    Bytes value = stored.map(Item::value).orElse(null);
-    boolean hasFailed = false;
-    for (Json step : stepsOfKey.getOrDefault(key, List.of())) {
-      Bytes written = step.has("amount") ? sum(value, step) : step.bytes("value");
-      if (written == null && step.has("amount")) hasFailed = true;
-      else value = written;
-    }
-    return new Replay(value, hasFailed);
-  }
-
-  /** Returns null if the addition fails. */
-  private static Bytes sum(Bytes value, Json step) {
-    if (value != null && value.array.length > NUMBER_BYTES_MAX) return null;
-    try {
-      long before = value == null ? 0 : Long.parseLong(new String(value.array, US_ASCII));
-      long sum = Math.addExact(before, step.number("amount"));
-      return sum >= step.number("min") && sum <= step.number("max") ? Bytes.of(Long.toString(sum)) : null;
-    } catch (NumberFormatException | ArithmeticException failure) {
+  private void changeRecords(Consumer<TableSteps> change) {
+    running(() -> {
+      hasNewestReads = true;
+      change.accept(tables());
       return null;
-    }
+    });
   }
 
-  /** Takes the page that ends {@code passed}, and returns the first items of all of {@code passed}. */
-  private List<Item> take(List<Item> stored, Range passed, int limit, boolean reverse) {
-    Map<Bytes, Item> found = new HashMap<>();
-    for (Item item : stored) if (!knows(item.key())) found.put(item.key(), item);
-    var keys = new TreeSet<Bytes>();
-    Stream.of(found, reads, stepsOfKey).flatMap(map -> map.keySet().stream())
-        .filter(passed::contains).forEach(keys::add);
-    List<Item> items = new ArrayList<>();
-    for (Bytes key : reverse ? keys.descendingSet() : keys) {
-      if (found.containsKey(key)) reads.put(key, Optional.of(found.get(key)));
-      item(key).ifPresent(items::add);
-      if (items.size() == limit) break;
-    }
-    scanned.add(items.size() == limit ? passed.upTo(items.get(limit - 1).key(), reverse) : passed);
-    scanned = Range.merged(scanned);
-    return items;
+  private static Json enqueuing(MessageQueue<?> queue, Object message) {
+    return queue.request("enqueue").with("message", Bytes.json(message).toString());
   }
 
   /** Whether the reads can contradict each other. */
   private boolean needsCheck(Transaction earlier) {
-    if (earlier == null) return reads.size() > 1 || !scanned.isEmpty();
-    return !reads.keySet().stream().allMatch(earlier::knows)
-        || !scanned.stream().allMatch(keys -> earlier.scanned.stream().anyMatch(known -> known.covers(keys)));
+    if (earlier == null || hasNewestReads) return view.hasSeveralReads();
+    return !view.isCoveredBy(earlier.view);
   }
 
   /** Commits, or only checks the reads. Returns null after a success, or the version at which a read was outdated. */
-  private Long finish(boolean keepsWrites, Transaction earlier) {
+  private Long end(boolean keepsWrites, Transaction earlier) {
     return mutex.get(() -> {
       isOver = true;
       if (!keepsWrites) steps.clear();
@@ -254,25 +274,22 @@ public final class Transaction implements Reads {
     Json answer = send(Map.of(), keys.stream().map(key -> Calls.operation("get", key, null)).toList(), false);
     if (!answer.is("succeeded")) return;
     Iterator<Json> results = answer.list("results").iterator();
+    TenonException bound = null;
     for (Bytes key : keys) {
       Optional<Item> current = results.next().item(key);
       if (holders.containsKey(key) && !holders.get(key).equals(current.map(Item::value).orElse(null))) {
-        throw Kind.LOCK_LOST.error("the lock " + key + " has expired or was deleted").naming(key, current);
+        throw Kind.LOCK_LOST.error("the lock " + key.shown() + " has expired or was deleted").naming(key, current);
       }
-      if (added.contains(key) && replay(key, current).hasFailed) {
-        String message = key + " is no number, or its sum would leave the bounds";
-        throw Kind.CONDITION_FAILED.error(message).naming(key, current);
-      }
+      Kind failure = added.contains(key) ? view.replay(key, current).failure() : null;
+      if (failure == Kind.MALFORMED_VALUE) throw Additions.malformed(key, current);
+      if (failure != null && bound == null) bound = Additions.outOfBounds(key, current);
     }
+    decline = bound;
+    if (bound != null) throw bound;
   }
 
   /** Runs operations on the condition that the guarded keys have these values, and that all reads hold. */
   private Json send(Map<Bytes, Bytes> guards, List<Json> operations, boolean isWrite) {
-    List<Json> conditions = new ArrayList<>();
-    guards.forEach((key, holder) -> conditions.add(new Json().with("key64", key).with("value64", holder)));
-    reads.forEach((key, item) -> conditions.add(new Json().with("key64", key)
-        .with(item.isPresent() ? "version" : "absent", item.isPresent() ? item.get().version() : true)));
-    Json request = new Json().with("op", "txn").with("if", conditions).with("then", operations);
-    return calls.run(request.with("scanned", scanned.stream().map(Range::json).toList()), isWrite);
+    return calls.run(view.check(guards).with("then", operations), view.anyKey(), isWrite);
   }
 }

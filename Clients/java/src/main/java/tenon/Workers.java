@@ -8,10 +8,11 @@ import tenon.TenonException.Kind;
 /** The threads behind the futures of a client. They start on demand, and end when they are idle. */
 final class Workers {
   static final int CALL_THREADS_MAX = 64, QUEUED_CALLS_MAX = 10_000, WAIT_THREADS_MAX = 256;
-  private static final long IDLE_SECONDS_MAX = 30;
+  private static final long IDLE_SECONDS_MAX = 30, BACKGROUND_IDLE_SECONDS_MAX = 1;
 
+  final Stages stages = new Stages(this::runInBackground, this::runAfterInterval);
   private final Lifetime lifetime;
-  private final ThreadPoolExecutor calls, waits;
+  private final ThreadPoolExecutor calls, waits, background;
   private final ScheduledThreadPoolExecutor timer;
   private final Set<Task<?>> tasks = ConcurrentHashMap.newKeySet();
 
@@ -19,6 +20,10 @@ final class Workers {
     this.lifetime = lifetime;
     calls = pool("tenon-call", CALL_THREADS_MAX, CALL_THREADS_MAX, new LinkedBlockingQueue<>(QUEUED_CALLS_MAX));
     waits = pool("tenon-wait", 0, WAIT_THREADS_MAX, new SynchronousQueue<>());
+    // Each link needs at most two of these threads, and the stages have their own bound.
+    background = pool("tenon-frames", 0, Integer.MAX_VALUE, new SynchronousQueue<>());
+    background.setKeepAliveTime(BACKGROUND_IDLE_SECONDS_MAX, TimeUnit.SECONDS);
+    background.setRejectedExecutionHandler((work, closed) -> lifetime.start("tenon-frames", work));
     timer = new ScheduledThreadPoolExecutor(1, work -> lifetime.thread("tenon-timer", work));
     timer.setRemoveOnCancelPolicy(true);
     timer.setExecuteExistingDelayedTasksAfterShutdownPolicy(false);
@@ -47,14 +52,26 @@ final class Workers {
     return task.future();
   }
 
+  /** Runs work at once on another thread, also after the end, because open calls must still get their errors. */
+  void runInBackground(Runnable work) { background.execute(work); }
+
   /** Fails the waiting calls, and stops the running ones. The lifetime must be over. */
   void end() {
     calls.shutdown();
     waits.shutdown();
+    background.shutdown();
     timer.shutdown();
     calls.getQueue().clear();
     for (Task<?> task : tasks) task.refuse(Lifetime.closedError());
     for (Task<?> task : tasks) task.interrupt();
+  }
+
+  private void runAfterInterval(Runnable work) {
+    try {
+      timer.schedule(work, Stages.CHECK_INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
+    } catch (RejectedExecutionException closed) {
+      if (!lifetime.isOver()) throw closed;
+    }
   }
 
   private void submit(Task<?> task, Executor pool, String limit) {

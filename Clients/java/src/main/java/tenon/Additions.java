@@ -1,0 +1,43 @@
+package tenon;
+
+import static java.nio.charset.StandardCharsets.US_ASCII;
+
+import java.util.Optional;
+import tenon.TenonException.Kind;
+
+/** The node's rule for additions, with which a transaction shows its own sums and explains a failure. */
+final class Additions {
+  private static final int NUMBER_BYTES_MAX = 20;
+
+  private Additions() {}
+
+  /** Returns the number in a value, and 0 for no value; null unless it is a whole number of 64 bits. */
+  static Long number(Bytes value) {
+    if (value == null) return 0L;
+    if (value.array.length > NUMBER_BYTES_MAX) return null;
+    try {
+      return Long.parseLong(new String(value.array, US_ASCII));
+    } catch (NumberFormatException malformed) {
+      return null;
+    }
+  }
+
+  /** Returns the value after a step; null if the sum leaves its bounds. */
+  static Bytes sum(long before, Json step) {
+    try {
+      long sum = Math.addExact(before, step.number("amount"));
+      return sum >= step.number("min") && sum <= step.number("max") ? Bytes.of(Long.toString(sum)) : null;
+    } catch (ArithmeticException overflow) {
+      return null;
+    }
+  }
+
+  static TenonException malformed(Bytes key, Optional<Item> current) {
+    String message = key.shown() + " holds no whole number of 64 bits: store whole minor units, such as cents";
+    return Kind.MALFORMED_VALUE.error(message).naming(key, current);
+  }
+
+  static TenonException outOfBounds(Bytes key, Optional<Item> current) {
+    return Kind.CONDITION_FAILED.error("the sum of " + key.shown() + " would leave its bounds").naming(key, current);
+  }
+}
