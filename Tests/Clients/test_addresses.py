@@ -115,3 +115,7 @@ class Addresses(OneNodeTest):
                 self.assert_fails(driver.ask("get", key="absent"), "denied")
 
         self.with_names(check)
+
+
+class AddressesWithFrames(Addresses):
+    passes_frames = True

@@ -70,3 +70,7 @@ class Certificates(OneNodeTest):
             eventually(is_denied, what="the client has left the connections of its old certificate")
 
         self.at_once(check)
+
+
+class CertificatesWithFrames(Certificates):
+    passes_frames = True

@@ -161,3 +161,17 @@ class Clocks(OneNodeTest):
                 self.assertEqual(len(set(self.assert_put_ends(driver, fates, error, outcome))), keys)
 
         self.at_once(check)
+
+
+class ClocksWithFrames(OneNodeTest):
+    passes_frames = True
+    skewed = Clocks.skewed
+    test_a_key_is_renewed_once = Clocks.test_a_key_is_renewed_once_and_only_if_no_attempt_can_run
+
+    def test_a_wrong_clock_stops_no_write(self) -> None:
+        def check(driver: Driver) -> None:
+            driver.connect(self.cluster)
+            self.assertIsInstance(driver.ask("put", key="a", value="1"), str)
+
+        for lead in SLOW, FAST:
+            self.at_once(check, self.skewed(lead)[0])

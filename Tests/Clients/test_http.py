@@ -10,7 +10,7 @@ import threading
 
 from commands import PATIENCE, eventually, free_port, run
 from conductor import HERE, SOURCES, DriverTest, Performance, Scenario, compiled
-from harness import LibraryTest, refusal, reply
+from harness import LibraryTest, OneNodeTest, refusal, reply
 from proxy import Proxy
 
 
@@ -330,3 +330,9 @@ class HTTP(DriverTest, LibraryTest):
             self.assertEqual(driver.ask("watch", prefix="quiet/"), "open")
             self.assertIsNone(driver.ask("next", closeAfterMs=100))
             self.assertEqual(driver.ask("end"), "closed")
+
+
+class ErrorsInFrames(OneNodeTest):
+    passes_frames = True
+    test_only_a_definite_answer_ends_a_doubt = HTTP.test_only_a_definite_answer_ends_a_doubt
+    test_an_idle_connection_leaves_no_doubt = HTTP.test_a_connection_that_the_node_has_closed_as_idle_leaves_no_doubt

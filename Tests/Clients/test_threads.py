@@ -96,3 +96,9 @@ class Threads(OneNodeTest):
         code = run("javap", "-J-XX:TieredStopAtLevel=1", "-p", "-c", *classes).stdout
         self.assertIn("class tenon.Watch", code)
         self.assertEqual(re.findall(r".*\b(?:synchronized|monitorenter)\b.*", code), [])
+
+
+class ThreadsWithFrames(OneNodeTest):
+    passes_frames = True
+    test_close_ends_all = Threads.test_close_ends_watches_renewals_threads_and_connections
+    test_close_keeps_a_doubt = Threads.test_close_ends_a_running_write_and_keeps_its_doubt

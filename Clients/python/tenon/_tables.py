@@ -82,7 +82,7 @@ class Table(Generic[Record]):
         if kind is not dict and not dataclasses.is_dataclass(kind):
             raise TypeError(f"the records of a table are dataclasses or dicts, not {kind}")
         self.name = name
-        self.kind: type[Record] = kind
+        self.kind = typing.cast(type[Record], kind)
         self.records = Range.prefix((name, 0))
         """The keys of the records, in the order of their IDs. Pages, scans and watches can read them."""
         self.keys = Range.prefix((name,))

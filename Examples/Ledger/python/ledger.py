@@ -6,6 +6,7 @@ TENON_URLS has the nodes' HTTP addresses, separated by commas, and TENON_TOKEN a
 
 import os
 import re
+import signal
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -124,7 +125,7 @@ class Ledger:
         self._keys.once(("capture", id), id, pay)
 
     def expire_holds(self) -> None:
-        """Returns the money of expired holds exactly once, until an interrupt."""
+        """Returns the money of expired holds exactly once, until the client is closed."""
 
         def give_back(tx: tenon.Transaction, job: tenon.Job[str]) -> None:
             tx.finish(job)
@@ -159,7 +160,7 @@ class Ledger:
         return sum(item.decoded(int) for item in self._keys.snapshot(balances).scan(balances))
 
     def publish(self, send: Callable[[Transfer], object]) -> None:
-        """Reports each transfer at least once, until an interrupt."""
+        """Reports each transfer at least once, until the client is closed."""
         self._keys.consume(OUTBOX, lambda job: send(job.message))
 
     def _debit(self, transfer: Transfer, key: tenon.Data, rest: Callable[[tenon.Transaction], None]) -> None:
@@ -253,6 +254,9 @@ def main() -> int:
     urls = os.environ.get("TENON_URLS", "http://127.0.0.1:7601").split(",")
     try:
         with tenon.Client(urls, token=os.environ.get("TENON_TOKEN", "")) as client:
+            if sys.argv[1:] in (["expire"], ["publish"]):
+                # A consumer then finishes its jobs, and gives the others back.
+                signal.signal(signal.SIGTERM, lambda *_: client.close())
             run(sys.argv[1:], Ledger(client.keyspace("default")))
     except WrongArguments:
         print(USAGE, file=sys.stderr)

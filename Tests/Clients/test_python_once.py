@@ -1,0 +1,80 @@
+"""Declines that a business key remembers, and additions to values that are no whole numbers."""
+
+from python_library import PythonTest, operations, tenon
+
+
+class Declines(PythonTest):
+    def setUp(self) -> None:
+        super().setUp()
+        self.balance = self.name, "balance"
+        self.order = self.name, "order"
+
+    def pay(self, tx) -> str:
+        tx.adjust(self.balance, -30, minimum=0)
+        return "paid"
+
+    def assert_declined(self, work, **options: object) -> str:
+        with self.assertRaises(tenon.ConditionFailed) as caught:
+            self.keys.once(self.order, 30, work, **options)
+        self.assertEqual(caught.exception.failed_key, tenon.pack(self.balance))
+        return str(caught.exception)
+
+    def test_a_decline_leaves_the_key_unused_by_default(self) -> None:
+        self.assert_declined(self.pay)
+        self.keys.put(self.balance, "30")
+        self.assertEqual(self.keys.once(self.order, 30, self.pay), "paid")
+
+    def test_a_kept_decline_repeats_with_and_without_the_option(self) -> None:
+        first = self.assert_declined(self.pay, keeps_decline=True)
+        self.keys.put(self.balance, "30")
+        for keeps_decline in True, False:
+            self.assertEqual(self.assert_declined(self.fail, keeps_decline=keeps_decline), first)
+        self.assertRaises(tenon.KeyReused, self.keys.once, self.order, 31, self.fail)
+
+    def test_a_duplicate_that_has_spent_the_money_is_no_decline(self) -> None:
+        def pay_late(tx) -> str:
+            self.keys.once(self.order, 30, self.pay)
+            return self.pay(tx) + " late"
+
+        self.keys.put(self.balance, "30")
+        self.assertEqual(self.keys.once(self.order, 30, pay_late), "paid")
+
+    def test_a_receipt_that_comes_before_the_decline_counts(self) -> None:
+        proxy, keys = self.observed()
+
+        def pay_meanwhile(answer: bytes) -> None:
+            if b'"succeeded":true' in answer and self.keys.get(self.balance) is None:
+                self.keys.put(self.balance, "30")
+                self.keys.once(self.order, 30, self.pay)
+
+        proxy.fate = pay_meanwhile
+        self.assertEqual(keys.once(self.order, 30, self.pay, keeps_decline=True), "paid")
+        self.assertIn("declined64", str(operations(proxy)))
+
+    def test_a_failed_condition_of_the_function_is_not_remembered(self) -> None:
+        self.assert_declined(lambda _: self.keys.add(self.balance, -30, minimum=0), keeps_decline=True)
+        self.assertIsNone(self.keys.get(self.order))
+
+    def test_a_fraction_is_malformed_and_never_a_decline(self) -> None:
+        wrong = self.name, "wrong"
+
+        def pay_both(tx) -> None:
+            self.pay(tx)
+            tx.add(wrong, 30)
+
+        self.keys.put(wrong, "100.50")
+        for call in lambda: self.keys.once(self.order, 30, pay_both, keeps_decline=True), lambda: self.keys.add(wrong, 1):
+            with self.assertRaisesRegex(tenon.MalformedValue, r"'wrong'\).*minor units") as caught:
+                call()
+            self.assertEqual(caught.exception.failed_key, tenon.pack(wrong))
+        self.assertIsNone(self.keys.get(self.order))
+
+    def test_a_payment_takes_two_requests(self) -> None:
+        self.keys.put(self.balance, "30")
+        proxy, keys = self.observed()
+        keys.once(self.order, 30, self.pay)
+        self.assertEqual([each["op"] for each in operations(proxy)], ["receipt", "txn"])
+
+
+class AsyncDeclines(Declines):
+    uses_asyncio = True
