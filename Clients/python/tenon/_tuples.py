@@ -50,12 +50,12 @@ def unpack(key: bytes) -> tuple[Part, ...]:
 
 def _encode(part: Part) -> bytes:
     match part:
+        case str():
+            return b"%c%b\0" % (_TEXT, part.encode().replace(b"\0", _ESCAPED_ZERO))
         case None:
             return b"\0"
         case bytes():
             return b"%c%b\0" % (_BYTES, part.replace(b"\0", _ESCAPED_ZERO))
-        case str():
-            return b"%c%b\0" % (_TEXT, part.encode().replace(b"\0", _ESCAPED_ZERO))
         case tuple():
             inner = b"".join(_ESCAPED_ZERO if each is None else _encode(each) for each in part)
             return b"%c%b\0" % (_TUPLE, inner)
@@ -74,9 +74,11 @@ def _encode(part: Part) -> bytes:
 
 
 def _encode_integer(number: int) -> bytes:
+    count = (number.bit_length() + 7) // 8
+    if number >= 0 and count < _LONG:
+        return b"%c%b" % (_ZERO + count, number.to_bytes(count))
     if not -(1 << 127) <= number < 1 << 127:
         raise ValueError(f"the integer {number} of a key has more than 128 bits")
-    count = (number.bit_length() + 7) // 8
     body = (bytes([count]) if count >= _LONG else b"") + abs(number).to_bytes(count)
     step = min(count, _LONG)
     return bytes([_ZERO - step]) + _inverted(body) if number < 0 else bytes([_ZERO + step]) + body

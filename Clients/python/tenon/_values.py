@@ -21,13 +21,12 @@ INT_MIN, INT_MAX = -(1 << 63), (1 << 63) - 1
 
 def to_bytes(data: Data) -> bytes:
     """Returns the bytes that Tenon stores."""
-    match data:
-        case str():
-            return data.encode()
-        case bytes():
-            return data
-        case tuple():
-            return pack(data)
+    if isinstance(data, bytes):
+        return data
+    if isinstance(data, str):
+        return data.encode()
+    if isinstance(data, tuple):
+        return pack(data)
     raise TypeError(f"a key or a value is str, bytes or tuple, not {type(data).__name__}")
 
 
@@ -67,13 +66,20 @@ def milliseconds(seconds: float) -> int:
     return math.ceil(seconds * 1000)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, init=False)
 class Item:
     """A key with its value. A value that the running transaction has written has the version 0."""
 
     key: bytes
     value: bytes
     version: int
+
+    def __init__(self, key: bytes, value: bytes, version: int) -> None:
+        # The usual constructor of a frozen dataclass would take most of the time of a scan.
+        fields = self.__dict__
+        fields["key"] = key
+        fields["value"] = value
+        fields["version"] = version
 
     @property
     def text(self) -> str:

@@ -8,7 +8,7 @@ from typing import Any, NoReturn
 from .._errors import ConditionFailed, MalformedValue
 from .._json.faithful import request_json, require_same, to_json
 from .._json.reader import from_json
-from .._values import Data, Json, bytes_in, has_bytes, step_json, to_base64, to_bytes
+from .._values import Data, Json, bytes_in, has_bytes, milliseconds, step_json, to_base64, to_bytes
 from .additions import out_of_bounds
 from .calls import Calls
 from .closures import transact
@@ -22,7 +22,7 @@ class Once:
         self._calls = Calls(calls.sender, calls.keyspace, calls.timeout, calls.end())
         self._key = to_bytes(key)
         self._question = step_json("receipt", self._key, request64=to_base64(request_json(request)))
-        self._step = self._question | step_json("receipt", self._key, expires_in)
+        self._step = self._question | ({} if expires_in is None else {"expiresInMs": milliseconds(expires_in)})
         self._returns = returns
         self._is_committing = False
 
@@ -72,12 +72,12 @@ class Once:
         return self._result_in(bytes_in(receipt, "result"))
 
     def _result_in(self, text: bytes) -> Any:
-        return json.loads(text, parse_float=_exact_float) if self._returns is None else from_json(text, self._returns)
+        return _decode(text.decode()) if self._returns is None else from_json(text, self._returns)
 
 
 def _plain_json(result: object) -> bytes:
     """Takes only the types that come back without a type: a Decimal would come back as a float."""
-    text = json.dumps(result, allow_nan=False, ensure_ascii=False, default=_refuse)
+    text = _encode(result)
     if "{" in text:
         json.loads(text, object_pairs_hook=_require_distinct)
     return text.encode()
@@ -96,3 +96,7 @@ def _exact_float(text: str) -> float:
 
 def _refuse(value: object) -> NoReturn:
     raise TypeError(f"the result contains a {type(value).__name__}: name the type of the result with `returns`")
+
+
+_encode = json.JSONEncoder(allow_nan=False, ensure_ascii=False, default=_refuse).encode
+_decode = json.JSONDecoder(parse_float=_exact_float).decode

@@ -1,8 +1,6 @@
 """Encodes attempts as frames, and decodes their answers."""
 
-import collections
 import io
-import itertools
 import struct
 
 from .._core.link import Answer, Attempt, Hint, Route
@@ -120,7 +118,6 @@ def _hint(data: bytes) -> Hint | None:
 
 
 def _rows(frame: bytes, start: int) -> tuple[Json, list[Item]]:
-    """All loops over the rows run inside the interpreter's own functions."""
     source = io.BytesIO(frame)
     source.seek(start)
     fields = json_in(source.read(_COUNT.unpack(source.read(4))[0]))
@@ -129,9 +126,6 @@ def _rows(frame: bytes, start: int) -> tuple[Json, list[Item]]:
     lengths = struct.unpack(f">{2 * count}I", source.read(8 * count))
     if sum(lengths) != len(frame) - source.tell():
         raise BadAnswer("the rows of the answer do not have their stated lengths")
-    parts = list(map(source.read, lengths))
-    # The constructor of a frozen dataclass would take most of the time of a scan.
-    items: list[Item] = list(map(object.__new__, itertools.repeat(Item, count)))
-    for name, column in ("key", parts[::2]), ("value", parts[1::2]), ("version", versions):
-        collections.deque(map(object.__setattr__, items, itertools.repeat(name), column), maxlen=0)
-    return fields, items
+    # Keys and values alternate, so each item takes the next two parts.
+    parts = map(source.read, lengths)
+    return fields, list(map(Item, parts, parts, versions))

@@ -56,8 +56,11 @@ class FramesLink:
         self._is_retired = False
 
     def is_accepted(self) -> bool:
-        """The answer to an upgrade shows that the node has accepted the certificate."""
-        return time.monotonic() >= self._http_until or self._http.is_accepted()
+        """Whether the node has answered a connection that has the present certificates."""
+        if self._tls is None:
+            return True
+        channel = self._channel
+        return bool(channel and channel.tls is self._tls.context() and channel.is_usable()) or self._http.is_accepted()
 
     async def exchange(self, attempt: Attempt) -> Answer:
         """Returns any answer, or raises `Failure`."""

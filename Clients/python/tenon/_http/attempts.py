@@ -13,7 +13,7 @@ _BODY_BYTES_MAX = 12 << 20
 _HEADER_BYTES_MAX = 4 << 10
 _OPERATIONS = Route.OPERATION, Route.GET, Route.PUT, Route.LEASE
 _LOCK_METHODS = {Route.ACQUIRE: "POST", Route.RENEW: "PUT", Route.RELEASE: "DELETE"}
-compact_json = json.JSONEncoder(separators=(",", ":")).encode
+compact_json = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 
 
 class Encoder:

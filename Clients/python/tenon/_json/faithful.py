@@ -45,6 +45,8 @@ def request_json(request: object) -> bytes:
 
 def require_same(written: object, read: object, place: str) -> None:
     """Raises `TypeError` unless `read`, which comes from the JSON of `written`, has the same classes and numbers."""
+    if type(written) is type(read) and type(read) in (str, int):
+        return
     if isinstance(written, list | tuple) and isinstance(read, list | tuple):
         for item, other in zip(written, read, strict=False):
             require_same(item, other, f"an item of {place}")

@@ -36,7 +36,7 @@ def from_json(data: bytes | str, kind: object) -> Any:
 def parsed(data: bytes | str) -> Any:
     """Returns the dicts, lists and scalars of JSON, with exact fractions."""
     try:
-        return json.loads(data, parse_float=lambda text: checked(Decimal(text)), parse_constant=_refuse)
+        return _decode(data if isinstance(data, str) else data.decode(json.detect_encoding(data), "surrogatepass"))
     except (ValueError, ArithmeticError, RecursionError) as cause:
         raise MalformedValue("the value is not JSON, or exceeds its limits") from cause
 
@@ -51,6 +51,9 @@ def converted(part: object, kind: object) -> Any:
 
 def _refuse(text: str) -> None:
     raise ValueError(f"JSON has no {text}")
+
+
+_decode = json.JSONDecoder(parse_float=lambda text: checked(Decimal(text)), parse_constant=_refuse).decode
 
 
 def _integer(number: Decimal) -> int:
@@ -82,6 +85,8 @@ _SCALARS = *_FROM_NUMBER, *_FROM_TEXT, bool, types.NoneType
 
 def _read(part: Any, kind: Any, place: str) -> Any:
     """`place` names the part in errors. They omit its content, which can be confidential."""
+    if type(part) is kind and kind in (str, int, bool):
+        return part
     origin = typing.get_origin(kind) or kind
     arguments = typing.get_args(kind)
     if kind in (object, Any):

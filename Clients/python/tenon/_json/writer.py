@@ -27,6 +27,10 @@ class Writer:
 
     def text(self, value: object, depth: int) -> str:
         """Returns the JSON of a value that lies `depth` levels deep."""
+        if type(value) is str:
+            return _quoted(value)
+        if type(value) is int:
+            return str(value)
         if depth > _DEPTH_MAX:
             raise ValueError(f"the value is more than {_DEPTH_MAX} levels deep: check whether it contains itself")
         match value:
@@ -70,7 +74,7 @@ class Writer:
 
 
 def _quoted(text: str) -> str:
-    return _plain(text).replace("/", "\\/")
+    return json.encoder.encode_basestring(text).replace("/", "\\/")
 
 
 def named(members: dict[Any, object]) -> dict[str, object]:
