@@ -33,13 +33,13 @@ class Java(OneNodeTest):
         sources = *SOURCES["Java"].rglob("*.java"), *HERE.glob("java/tenon/*.java")
         run("javac", "-J-XX:TieredStopAtLevel=1", "-encoding", "UTF-8", "-cp", JUNIT, "-d", cls.classes, *sources)
 
-    def junit(self, name: str, *settings: str, status: int = 0) -> str:
+    def junit(self, name: str, *settings: str, status: int = 0, program: str = "java") -> str:
         """Runs the tests of a class, which must leave no process and no file. Returns their report."""
         folder = self.folder()
         environment = os.environ | {"NODE_URL": self.cluster.origins["n1"], "NODE_TOKEN": self.cluster.admin}
         # The extension must not pass such variables on to its commands.
         environment["TENON_ENDPOINTS"] = f"127.0.0.1:{free_port()}"
-        java = "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", f"-Djava.io.tmpdir={folder}", *settings
+        java = program, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", f"-Djava.io.tmpdir={folder}", *settings
         launcher = "-cp", f"{self.classes}:{JUNIT}", "org.junit.platform.console.ConsoleLauncher"
         options = "--fail-if-no-tests", "--disable-ansi-colors", "--select-class", f"tenon.{name}"
         try:
@@ -56,6 +56,27 @@ class Java(OneNodeTest):
 
     def test_records(self) -> None:
         self.junit("RecordsTest")
+
+    def test_declines(self) -> None:
+        self.junit("DeclinesTest")
+
+    def test_tables(self) -> None:
+        self.junit("TablesTest")
+
+    def test_queues(self) -> None:
+        self.junit("QueuesTest")
+
+    def test_the_format_of_frames(self) -> None:
+        self.junit("FrameFormatTest")
+
+    def test_frames(self) -> None:
+        self.junit("FramesTest")
+
+    def test_frames_on_virtual_threads(self) -> None:
+        newer = [java for java in Path("/usr/lib/jvm").glob("*/bin/java") if re.search(r"-(2[1-9]|[3-9]\d)-", str(java))]
+        if not newer:
+            self.skipTest("no JDK has virtual threads")
+        self.assertIn(" 0 tests aborted", self.junit("FramesTest", program=str(newer[0])))
 
     def test_futures(self) -> None:
         self.junit("FuturesTest")

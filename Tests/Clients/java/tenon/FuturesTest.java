@@ -9,7 +9,6 @@ import java.net.Socket;
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
-import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -46,10 +45,11 @@ final class FuturesTest extends SharedNode {
     assertSame(own, assertThrows(CompletionException.class, thrown::join).getCause());
   }
 
-  @Test void moreCallsThanThreadsRunOnceEach() {
-    var sums = Stream.generate(() -> async.add(key, 1)).limit(300).toList();
-    assertEquals(300, sums.stream().map(CompletableFuture::join).distinct().count());
-    assertEquals("300", keys.get(key).get().text());
+  @Test void moreCallsThanPlacesAndThreadsRunOnceEach() {
+    keys.get(key);
+    var sums = Stream.generate(() -> async.add(key, 1)).limit(1_000).toList();
+    assertEquals(1_000, sums.stream().map(CompletableFuture::join).distinct().count());
+    assertEquals("1000", keys.get(key).get().text());
   }
 
   @Test void aFullQueueRefusesCallsAndACancelledCallLeavesIt() {
@@ -183,23 +183,9 @@ final class FuturesTest extends SharedNode {
     return running;
   }
 
-  private static TenonException failure(Kind kind, CompletableFuture<?> future) {
-    return assertFails(kind, () -> {
-      throw assertThrows(CompletionException.class, future::join).getCause();
-    });
-  }
-
-  private static List<Thread> threads(String prefix) {
-    return Thread.getAllStackTraces().keySet().stream().filter(each -> each.getName().startsWith(prefix)).toList();
-  }
-
   /** Whether a thread with this name runs code of this class. */
   private static boolean isIn(String name, Class<?> code) {
     return threads(name).stream().flatMap(thread -> Stream.of(thread.getStackTrace()))
         .anyMatch(frame -> frame.getClassName().equals(code.getName()));
-  }
-
-  private static void await(BooleanSupplier condition) {
-    while (!condition.getAsBoolean()) assertDoesNotThrow(() -> Thread.sleep(5));
   }
 }

@@ -49,6 +49,13 @@ final class RecordsTest extends SharedNode {
     assertEquals(Optional.empty(), keys.get(key));
   }
 
+  @Test void aStoredNullIsNoAbsentValue() {
+    keys.put(key, Bytes.of("null"));
+    assertFails(Kind.MALFORMED_VALUE, () -> keys.get(key, Money.class));
+    failure(Kind.MALFORMED_VALUE, keys.async().get(key, Money.class));
+    assertNull(keys.get(key).get().decoded(Money.class));
+  }
+
   /** Swift stores an empty object for a closure without a result. */
   @Test void aCallWithoutAResultRepeatsThatOfSwift() {
     keys.once(key, 1, null, tx -> Map.of());

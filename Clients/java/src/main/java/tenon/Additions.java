@@ -32,9 +32,10 @@ final class Additions {
     }
   }
 
-  static TenonException malformed(Bytes key, Optional<Item> current) {
+  /** The error has no failed key, so that no program takes it for a failed bound. */
+  static TenonException malformed(Bytes key) {
     String message = key.shown() + " holds no whole number of 64 bits: store whole minor units, such as cents";
-    return Kind.MALFORMED_VALUE.error(message).naming(key, current);
+    return Kind.MALFORMED_VALUE.error(message);
   }
 
   static TenonException outOfBounds(Bytes key, Optional<Item> current) {

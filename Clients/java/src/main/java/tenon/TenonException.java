@@ -83,13 +83,13 @@ public final class TenonException extends RuntimeException {
   /** Returns the error of a failed request. Its body may be null. */
   static TenonException of(Json answer, Json body) {
     Kind kind = kindOf(answer);
-    boolean isAboutKey = kind == Kind.CONDITION_FAILED || kind == Kind.KEY_REUSED || kind == Kind.MALFORMED_VALUE;
-    Bytes key = answer.bytes("key");
-    if (key == null && isAboutKey && body != null) key = body.bytes("key");
-    boolean isAddition = key != null && body != null && body.has("amount");
-    var error = isAddition && kind == Kind.MALFORMED_VALUE
-        ? Additions.malformed(key, answer.item(key)) : kind.error(answer.text("message"));
-    error.inDoubt(!"notApplied".equals(answer.text("outcome")));
+    boolean isUnknown = !"notApplied".equals(answer.text("outcome"));
+    if (kind == Kind.MALFORMED_VALUE && body != null && body.has("amount")) {
+      return Additions.malformed(body.bytes("key")).inDoubt(isUnknown);
+    }
+    var error = kind.error(answer.text("message")).inDoubt(isUnknown);
+    boolean isAboutRequest = body != null && (kind == Kind.CONDITION_FAILED || kind == Kind.KEY_REUSED);
+    Bytes key = (isAboutRequest ? body : answer).bytes("key");
     return key == null ? error : error.naming(key, answer.item(key));
   }
 

@@ -281,7 +281,7 @@ public final class Transaction implements Reads {
         throw Kind.LOCK_LOST.error("the lock " + key.shown() + " has expired or was deleted").naming(key, current);
       }
       Kind failure = added.contains(key) ? view.replay(key, current).failure() : null;
-      if (failure == Kind.MALFORMED_VALUE) throw Additions.malformed(key, current);
+      if (failure == Kind.MALFORMED_VALUE) throw Additions.malformed(key);
       if (failure != null && bound == null) bound = Additions.outOfBounds(key, current);
     }
     decline = bound;
