@@ -139,6 +139,36 @@ import Testing
         #expect(entriesOfPuts(busyPercent: 64) >= 20)
     }
 
+    /// Sends `count` puts at once, and one more after their commit. Returns the wait of the last.
+    private func waitOfPut(after count: Int, milliCores: Int) throws -> TimeSpan {
+        cluster.run(for: .milliseconds(60))
+        cluster.host(payerNode).node?.observe(busyPercent: 100, milliCores: milliCores)
+        func put(_ key: Bytes) {
+            start(cluster.makeClient().write(.put(key: key, value: "v", condition: .none)), at: key)
+        }
+        // The first put begins a round, in which the others gather.
+        for number in 0...count {
+            put(Bytes("!\(number)"))
+            cluster.run(for: .microseconds(50))
+        }
+        cluster.run(for: .milliseconds(5))
+        let (begin, last) = (cluster.now, payer.raft.lastPosition.index)
+        try #require(payer.raft.commit == last)
+        put("!last")
+        try #require(
+            cluster.run(within: .seconds(1), every: .microseconds(100)) {
+                payer.raft.lastPosition.index > last
+            })
+        return cluster.now.since(begin)
+    }
+
+    @Test func `a full leader rests after many writes, the longer the smaller its quota`() throws {
+        let rest = try waitOfPut(after: 12, milliCores: 100)
+        #expect(rest > .milliseconds(20) && rest < .milliseconds(30))
+        #expect(try waitOfPut(after: 12, milliCores: 4_000) < .milliseconds(1))
+        #expect(try waitOfPut(after: 2, milliCores: 100) < .milliseconds(1))
+    }
+
     @Test func `the puts of a full node wait up to 50 ms for a slow round`() {
         cluster.host(payerNode).node?.observe(busyPercent: 100)
         cluster.isolate(payerNode, fromClients: false)

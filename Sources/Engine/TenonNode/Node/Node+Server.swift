@@ -40,9 +40,11 @@ extension Node {
     }
 
     /// Notes the share of its processor time that the node has used in about the last second.
-    package func observe(busyPercent: Int) {
-        requests.loads.observe(busyPercent: busyPercent)
-        loop.isFull = requests.loads.isFull
+    ///
+    /// - Parameter milliCores: the thousandths of cores that the process may use; 0 if unknown.
+    package func observe(busyPercent: Int, milliCores: Int = 0) {
+        loop.isFull = requests.loads.observe(busyPercent: busyPercent, wasFull: loop.isFull)
+        loop.milliCores = (1...1_000).contains(milliCores) ? milliCores : 1_000
     }
 
     /// Replaces the server's warnings in the status, for example about certificates.

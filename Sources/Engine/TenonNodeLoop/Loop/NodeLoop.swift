@@ -22,6 +22,8 @@ package final class NodeLoop {
     package var isStopping = false
     /// Whether the node has lately used nearly all its processor time.
     package var isFull = false
+    /// The thousandths of a core that the event loop may use.
+    package var milliCores = 1_000
     package var generator: SeededGenerator
 
     package var log: LogQueue

@@ -18,8 +18,6 @@ package struct LoadReporter {
     /// The share of its processor time that the node has used lately. Only the server can measure
     /// it.
     private var busyPercent = 0
-    /// Whether the node lacks processor time.
-    package private(set) var isFull = false
     /// The tablets that have a meter.
     private var metered: Set<TabletID> = []
     private var nextReport = Instant.zero
@@ -30,9 +28,11 @@ package struct LoadReporter {
     package init() {}
 
     /// Notes the share of its processor time that the node has used in about the last second.
-    package mutating func observe(busyPercent: Int) {
+    ///
+    /// - Returns: whether the node now lacks processor time.
+    package mutating func observe(busyPercent: Int, wasFull: Bool) -> Bool {
         self.busyPercent = busyPercent
-        isFull = LoadReport.isFull(at: busyPercent, wasFull: isFull)
+        return LoadReport.isFull(at: busyPercent, wasFull: wasFull)
     }
 
     /// Counts a request that only the tablet's leader can serve.

@@ -17,8 +17,8 @@ package struct Turn {
     let slack: TimeSpan
     /// The version of the node's access rules.
     let rulesVersion: Timestamp
-    /// Whether the node lacks processor time.
-    let isFull: Bool
+    /// The thousandths of a core that the node has, if they are too few; otherwise nil.
+    let scarceMilliCores: Int?
     let loop: NodeLoop
 
     /// Collects the facts of a turn that has read its time.
@@ -32,7 +32,7 @@ package struct Turn {
         self.roundTrips = roundTrips
         self.slack = slack
         self.rulesVersion = rulesVersion
-        isFull = loop.isFull
+        scarceMilliCores = loop.isFull ? loop.milliCores : nil
         self.loop = loop
     }
 }
@@ -137,7 +137,7 @@ extension Tablet {
         }
         times.lastTurn = now
         times.agreed = turn.time
-        beginPace(isNodeFull: turn.isFull, now: now)
+        beginPace(scarceMilliCores: turn.scarceMilliCores, now: now)
 
         // Writes that have waited come first, so that they share the entry of this turn.
         continueTransactions(now: now, into: &output)

@@ -29,22 +29,35 @@ struct ProposalPace {
     static let busyMin = 8
     /// The size of the writes from which they are worth a round of their own.
     static let bulkBytes = 32 << 10
+    /// The processor time that a full node gets between the starts of two rounds of a busy tablet.
+    /// It is about ten times the fixed cost of a round.
+    static let restPerCore = TimeSpan.milliseconds(3)
 
     /// The latest end of the present wait; nil if the leader proposes at once.
     private(set) var until: Instant?
-    /// Whether the node lacks processor time. Its leaders then count as busy.
-    var isNodeFull = false
+    /// The thousandths of a core that the node has, if it is full. Its leaders then count as busy.
+    var scarceMilliCores: Int?
+    /// The time until which a full node gathers the writes of the next entry.
+    private var restEnd = Instant.zero
 
     var isWaiting: Bool { until != nil }
 
+    /// Notes a new entry. Few writes promise no further ones, so a lone writer causes no rest.
+    mutating func noteEntry(writeCount: Int, now: Instant) {
+        guard let scarceMilliCores, writeCount >= Self.busyMin else { return }
+        restEnd = now + min(Self.fullWaitMax, Self.restPerCore * 1_000 / scarceMilliCores)
+    }
+
     /// Begins, continues or ends the wait.
     mutating func follow(_ facts: Facts, now: Instant) {
-        let savesTime = isNodeFull && facts.draftBytes > 0
+        let savesTime = scarceMilliCores != nil && facts.draftBytes > 0
         let isBusy = facts.transactionCount >= Self.busyMin || savesTime
         let mayWait =
             isBusy && facts.isNear && !facts.areLocksAwaited && facts.draftBytes < Self.bulkBytes
-        let wantsWait = facts.draftBytes > 0 ? facts.isReplicating : facts.hasSteps
-        let end = min(until ?? .distantFuture, now + (savesTime ? Self.fullWaitMax : Self.waitMax))
-        until = mayWait && wantsWait && now < end ? end : nil
+        let awaitsEvent = facts.draftBytes > 0 ? facts.isReplicating : facts.hasSteps
+        let longest = now + (savesTime ? Self.fullWaitMax : Self.waitMax)
+        let wanted = awaitsEvent ? longest : savesTime ? restEnd : now
+        let end = min(until ?? .distantFuture, wanted)
+        until = mayWait && now < end ? end : nil
     }
 }

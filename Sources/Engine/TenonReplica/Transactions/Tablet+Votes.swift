@@ -108,9 +108,9 @@ extension Tablet {
 
     /// Lets the new writes of a full node wait for the last round. ``continueTransactions(now:into:)``
     /// ends the wait.
-    func beginPace(isNodeFull: Bool, now: Instant) {
-        transactions.pace.isNodeFull = isNodeFull
-        guard isNodeFull, isDraftDue, case .some = transactions.lead else { return }
+    func beginPace(scarceMilliCores: Int?, now: Instant) {
+        transactions.pace.scarceMilliCores = scarceMilliCores
+        guard scarceMilliCores != nil, isDraftDue, case .some = transactions.lead else { return }
         transactions.pace.follow(factsForPace, now: now)
     }
 

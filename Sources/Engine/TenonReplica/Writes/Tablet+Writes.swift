@@ -68,6 +68,7 @@ extension Tablet {
         }
         var content = pending.draft.take(term: raft.term)
         content.commands.clusterVersion = proposalVersion
+        transactions.pace.noteEntry(writeCount: content.commands.count, now: times.lastTurn)
         let before = clock
         let base = clock.reserve(content.commands.count, at: time)
         let payload = content.commands.finish(base: base)

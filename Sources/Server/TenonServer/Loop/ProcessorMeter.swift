@@ -34,6 +34,9 @@ struct ProcessorMeter {
 
     init(workers: WorkerThreads?) { self.workers = workers }
 
+    /// The thousandths of cores that the process may use; 0 if unknown.
+    var usableMilliCores: Int { milliCores.withLock { $0 } }
+
     /// Returns the busy share once in a second, and nil in between. Only the loop may call this.
     mutating func measureIfDue(now: Instant) -> Int? {
         guard readings.beginIfDue(now: now) else { return nil }

@@ -88,7 +88,9 @@ extension SimulatedCluster {
 
     private func turn(_ process: SimulatedProcess) {
         if let percent = busyPercent(of: process.host) {
-            process.node.observe(busyPercent: percent)
+            // Every other node that alternates has a quota, and so rests longer between rounds.
+            let hasQuota = options.fullSpan != nil && process.host.number.isMultiple(of: 2)
+            process.node.observe(busyPercent: percent, milliCores: hasQuota ? 100 : 1_000)
         }
         let effects = process.node.turn(
             now: process.host.clock.local(at: now), wallTime: wallTime(of: process.host))
