@@ -64,7 +64,9 @@ struct AgedReplicaCheck {
             steps += try checkRecords(of: workload, in: store)
         }
         let slack = AgedReplicaCheck.fixedBytes + 2 * configuration.store.garbageBytesMin
-        let encrypted = isEncrypted ? min(records, status.tablesPerLevel.reduce(0, +)) : 0
+        // Each table needs a record, except those with system rows that wait in level 0.
+        let tablesMax = records + configuration.store.levelZeroTablesToCompact
+        let encrypted = isEncrypted ? min(tablesMax, status.tablesPerLevel.reduce(0, +)) : 0
         try require(
             status.diskBytes + status.memtableBytes, "bytes of tables and memtables in \(status)",
             atMost: bytes * 3 / 2 + slack + encrypted * AgedReplicaCheck.bytesPerEncryptedTable)
