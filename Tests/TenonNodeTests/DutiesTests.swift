@@ -173,6 +173,21 @@ import Testing
         #expect(try counts(.export) == [8, 8, 8])
     }
 
+    @Test func `each scanned range of a transaction counts against the limit`() throws {
+        let cluster = try SimulatedCluster.secured(nodes: 1)
+        let client = try cluster.principal("clerk", may: .scan) { $0.scanItemsPerHour = 5 }
+        let ranges = [KeyInterval(lower: "a", upper: "b"), KeyInterval(lower: "c", upper: "d")]
+        let probe = Operation.transaction(Transaction(conditions: [], scanned: ranges, then: []))
+        let hasRun = (0..<3).map { _ in
+            if case .answer(.outcome) = cluster.call(client.write(probe), as: client) {
+                true
+            } else {
+                false
+            }
+        }
+        #expect(hasRun == [true, true, false])
+    }
+
     @Test func `scans under way cannot exceed the limit, and the next hour begins anew`() {
         let budgets = ScanBudgets()
         let verdicts = [0, 0, 3_600].map {

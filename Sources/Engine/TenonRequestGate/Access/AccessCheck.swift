@@ -77,7 +77,7 @@ package final class AccessCheck {
             of: &request, operation, evidence == nil ? mode : .strict, caller, evidence, now: now)
     }
 
-    /// Whether the rules allow each request of a batch, and ask for no record and no safeguard.
+    /// Whether the rules allow each request of a batch, and ask for no record, safeguard or count.
     package func admitsUnrecorded(_ batch: RequestBatch, of caller: Caller) -> Bool {
         let keyspace = batch.header.keyspace
         let mode = copy.rules.audited.mode(of: keyspace)
@@ -90,7 +90,9 @@ package final class AccessCheck {
         return caller.principal.problem == nil
             && batch.members.allSatisfy { member in
                 let request = batch.request(of: member)
-                return denial(of: request, try? request.body.decodedOperation(), caller) == nil
+                let operation = try? request.body.decodedOperation()
+                return denial(of: request, operation, caller) == nil
+                    && operation?.scannedRanges.isEmpty != false
             }
     }
 
@@ -270,6 +272,7 @@ package final class AccessCheck {
         var event = isRecorded ? event(for: request, operation, by: caller) : nil
         event?.evidence = evidence
         if mode == .strict, let event, !audit.hasSpace(for: event) { throw AuditQueue.full }
+        try countRanges(of: operation, in: request, caller, now: now)
         let scan = try reserveScan(&request, caller, now: now)
         guard isRecorded || scan != nil else { return nil }
         let readsLifetime = if case .lifetime = request.body { true } else { false }
@@ -287,14 +290,32 @@ package final class AccessCheck {
             let limit = caller.rights.scanLimit(
                 from: scan.from, to: scan.to, in: request.header.keyspace)
         else { return nil }
+        let reservation = try reserve(max(1, scan.limit), of: limit, request, caller, now: now)
+        scan.limit = min(scan.limit, reservation.items)
+        request.body = .scan(scan)
+        return reservation
+    }
+
+    /// Counts each scanned range of a transaction as one item. The outcome tells whether the range
+    /// has a key, so a series of transactions could list keys.
+    private func countRanges(
+        of operation: Operation?, in request: Request, _ caller: Caller, now: Instant
+    ) throws(Refusal) {
+        for range in operation?.scannedRanges ?? [] {
+            guard
+                let limit = caller.rights.scanLimit(
+                    from: range.lower, to: range.upper, in: request.header.keyspace)
+            else { continue }
+            try reserve(1, of: limit, request, caller, now: now).settle(returned: 1)
+        }
+    }
+
+    private func reserve(
+        _ items: Int, of limit: UInt64, _ request: Request, _ caller: Caller, now: Instant
+    ) throws(Refusal) -> ScanBudgets.Reservation {
         scans.resume(at: clock.eventTime, now: now)
-        switch scans.reserve(
-            max(1, scan.limit), for: caller.principal.name, limit: limit, now: now)
-        {
-        case .granted(let reservation):
-            scan.limit = min(scan.limit, reservation.items)
-            request.body = .scan(scan)
-            return reservation
+        switch scans.reserve(items, for: caller.principal.name, limit: limit, now: now) {
+        case .granted(let reservation): return reservation
         case .busy:
             throw Refusal(
                 .overloaded, "other scans hold the rest of the limit", retryAfterMilliseconds: 20)
@@ -317,6 +338,17 @@ package final class AccessCheck {
             && rules.safeguards.admitsAgent(caller.credential)
         if !isAgent { copy.custody.recipient?.label = .empty }
         return caller.rights.duties.contains(.operator) ? copy : copy.clipped(to: caller.rights)
+    }
+}
+
+extension Operation {
+    /// The ranges that a transaction or its prepare has as conditions.
+    fileprivate var scannedRanges: [KeyInterval] {
+        switch self {
+        case .transaction(let transaction): transaction.scanned
+        case .step(.prepare(let prepare)): prepare.part.scanned
+        default: []
+        }
     }
 }
 

@@ -108,17 +108,6 @@ enum Permission {
             ? nil : "has a scan limit, and may watch only single keys"
     }
 
-    /// The outcome tells whether a range has a key, so a series of transactions could list keys.
-    private static func denial(
-        ofScanned range: KeyInterval, in keyspace: KeyspaceID, _ rights: Rights
-    ) -> String? {
-        guard rights.allows(.scan, from: range.lower, to: range.upper, in: keyspace) else {
-            return lacks(.scan)
-        }
-        return rights.scanLimit(from: range.lower, to: range.upper, in: keyspace) == nil
-            ? nil : "has a scan limit: a scan in a transaction needs the right to export"
-    }
-
     private static func denial(of operation: Operation, in keyspace: KeyspaceID, _ rights: Rights)
         -> String?
     {
@@ -130,8 +119,9 @@ enum Permission {
         case .deleteRange(let from, let to):
             return rights.allows(.write, from: from, to: to, in: keyspace) ? nil : lacks(.write)
         case .transaction(let transaction):
-            for range in transaction.scanned {
-                if let reason = denial(ofScanned: range, in: keyspace, rights) { return reason }
+            for range in transaction.scanned
+            where !rights.allows(.scan, from: range.lower, to: range.upper, in: keyspace) {
+                return lacks(.scan)
             }
             // Even an empty transaction is a log entry.
             guard
