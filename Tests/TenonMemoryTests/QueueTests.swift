@@ -104,20 +104,55 @@ import Testing
             let keys = tenon.keyspace("default")
             try await fill(keys, with: 7..<8)
             typealias Job = TenonQueue<Int>.Job
-            let abandoned: [Job] = await reports(1, of: keys) { job, report in
+            let rules = QueueRules(
+                keys: QueueKeys(name: queue.name), attemptsMax: 2, retryPause: .zero,
+                lease: .seconds(600))
+            let desk = QueueDesk(of: rules, in: keys)
+            let abandoned = try await desk.claim(limit: 1, after: nil, blocks: false).jobs
+            try await cluster.advanceTime(by: .seconds(601))
+            let jobs: [Job] = await reports(1, of: keys) { job, report in
+                #expect(try await !desk.extend(abandoned[0].key))
+                report(job)
+            }
+            #expect(jobs.map(\.attempt) == [2] && jobs.map(\.id) == abandoned.map(\.id))
+        }
+    }
+
+    @Test func `a stopped worker returns its job at once, with its attempt`() async throws {
+        try await withKeys { keys in
+            try await fill(keys, with: 7..<8)
+            typealias Job = TenonQueue<Int>.Job
+            let stopped: [Job] = await reports(1, of: keys, attemptsMax: 1) { job, report in
                 report(job)
                 for await _ in AsyncStream(Int.self, { _ in }) {}
                 throw CancellationError()
             }
-            try await cluster.advanceTime(by: .seconds(601))
-            let jobs: [Job] = await reports(1, of: keys) { job, report in
+            let returned = try await keys.page(queue.leased, limit: 9).items
+            try #require(try returned.map { try TupleKey(bytes: $0.key).parts[2] } == [.integer(0)])
+            let jobs: [Job] = await reports(1, of: keys, attemptsMax: 1) { job, report in
                 let stale = await failure {
-                    try await keys.transaction { try await $0.finish(abandoned[0]) }
+                    try await keys.transaction { try await $0.finish(stopped[0]) }
                 }
                 #expect(stale?.kind == .lockLost)
                 report(job)
             }
-            #expect(jobs.map(\.attempt) == [2] && jobs.map(\.id) == abandoned.map(\.id))
+            #expect(jobs.map(\.attempt) == [1] && jobs.map(\.id) == stopped.map(\.id))
+        }
+    }
+
+    @Test func `a message waits for its due time, and holds no other one back`() async throws {
+        try await withMemoryTenon { tenon, cluster in
+            let keys = tenon.keyspace("default")
+            try await keys.transaction { tx in
+                try await tx.enqueue(3, in: queue, after: .seconds(7_200))
+                try await tx.enqueue(2, in: queue, after: .seconds(3_600))
+                try tx.enqueue(1, in: queue)
+            }
+            #expect(await reports(1, of: keys) { $1($0.message) } == [1])
+            #expect(try await keys.page(queue.scheduled, limit: 9).values(as: Int.self) == [2, 3])
+            try await cluster.advanceTime(by: .seconds(3_601))
+            #expect(await reports(1, of: keys) { $1([$0.message, $0.attempt]) } == [[2, 1]])
+            #expect(try await keys.page(ScanRange(), limit: 9).values(as: Int.self) == [3])
         }
     }
 

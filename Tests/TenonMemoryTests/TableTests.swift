@@ -73,7 +73,7 @@ import Testing
         }
     }
 
-    @Test func `an index is built beside writers, and older programs are refused`() async throws {
+    @Test func `an index is built beside writers, and older programs maintain it`() async throws {
         try await withKeys { keys in
             try await keys.transaction { tx in
                 for id in 0..<300 {
@@ -98,7 +98,8 @@ import Testing
                         == cards.filter { $0.owner == owner }.map(\.id))
             }
             #expect(try await entryCount(in: keys) == 2 * cards.count)
-            #expect(await failure { try await put(cards[0], into: plain, keys) }?.kind == .invalid)
+            try await put(Card(id: 999, owner: "old"), into: plain, keys)
+            #expect(try await ids(of: "old", in: keys) == [999])
             for name in ["owner", "number"] { try await keys.dropIndex(name, of: indexed) }
             try await put(cards[0], into: plain, keys)
             #expect(try await entryCount(in: keys) == 0)

@@ -58,6 +58,8 @@ extension TenonClient {
         /// Returns whether a transaction's closure must run again although nothing has conflicted.
         /// The client asks once before each commit. Only tests in memory set this.
         package var rerunsClosure: (@Sendable () -> Bool)?
+        /// The node that runs in this process; nil if there is none.
+        package var localNode: (any LocalNode)?
         /// The world of a test in memory; nil for real sockets and real time.
         package var world: (any SimulatedWorld)?
 

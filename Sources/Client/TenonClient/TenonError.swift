@@ -140,13 +140,14 @@ public struct TenonError: Error, Hashable, Sendable {
     }
 
     /// Returns this error with its ``failedKey``.
-    func naming(_ key: Bytes?) -> TenonError {
+    package func naming(_ key: Bytes?) -> TenonError {
         var error = self
         error.failedKey = key
         return error
     }
 
-    static let cancellation = TenonError(.cancelled, .notApplied, "the calling task was cancelled")
+    package static let cancellation = TenonError(
+        .cancelled, .notApplied, "the calling task was cancelled")
 
     /// The same error after an attempt that may have taken effect.
     var withUnknownOutcome: TenonError {

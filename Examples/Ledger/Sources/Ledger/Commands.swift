@@ -7,6 +7,10 @@ struct Commands {
     static let usage = """
         usage: Ledger open ACCOUNT CUSTOMER IBAN [OVERDRAFT]
                Ledger transfer ID PAYER PAYEE CENTS
+               Ledger hold ID PAYER PAYEE CENTS SECONDS
+               Ledger capture ID
+               Ledger holds SECONDS
+               Ledger expire
                Ledger statement ACCOUNT [CURSOR]
                Ledger balances CUSTOMER
                Ledger audit
@@ -32,12 +36,17 @@ struct Commands {
     static func run(_ words: [String], on ledger: Ledger) async throws {
         switch (words.first, words.count) {
         case ("open", 4...5):
-            let overdraft = try words.dropFirst(4).map(cents).first ?? 0
+            let overdraft = try words.dropFirst(4).map(number).first ?? 0
             try await ledger.open(
                 .init(id: words[1], customer: words[2], iban: words[3], overdraft: overdraft))
-        case ("transfer", 5):
-            try await ledger.transfer(
-                .init(id: words[1], payer: words[2], payee: words[3], cents: cents(words[4])))
+        case ("transfer", 5): try await ledger.transfer(transfer(words))
+        case ("hold", 6): try await ledger.hold(transfer(words), seconds: number(words[5]))
+        case ("capture", 2): try await ledger.capture(words[1])
+        case ("holds", 2):
+            for hold in try await ledger.holds(expiringWithin: number(words[1])) {
+                print(hold.transfer.id, hold.transfer.payer, hold.transfer.cents)
+            }
+        case ("expire", 1): try await ledger.expireHolds()
         case ("statement", 2...3):
             let cursor = words.dropFirst(2).first.map(PageCursor.init)
             guard cursor != .some(nil) else { throw WrongArguments() }
@@ -58,8 +67,12 @@ struct Commands {
         }
     }
 
-    static func cents(_ word: String) throws -> Int64 {
-        guard let cents = Int64(word), cents >= 0 else { throw WrongArguments() }
-        return cents
+    static func transfer(_ words: [String]) throws -> Ledger.Transfer {
+        .init(id: words[1], payer: words[2], payee: words[3], cents: try number(words[4]))
+    }
+
+    static func number(_ word: String) throws -> Int64 {
+        guard let number = Int64(word), number >= 0 else { throw WrongArguments() }
+        return number
     }
 }

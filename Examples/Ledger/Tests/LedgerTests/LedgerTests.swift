@@ -24,7 +24,7 @@ import Testing
                 try await ledger.transfer(.init(id: "1", payer: "giro", payee: "cash", cents: 101))
             }
             await #expect(throws: Ledger.Refusal.unknownAccount("bob")) {
-                try await ledger.transfer(.init(id: "1", payer: "giro", payee: "bob", cents: 1))
+                try await ledger.transfer(.init(id: "2", payer: "giro", payee: "bob", cents: 1))
             }
             let reused = await #expect(throws: TenonError.self) {
                 try await ledger.transfer(
@@ -58,6 +58,28 @@ import Testing
                 let names = (first.entries + second.entries).map(\.transfer)
                 #expect(names == (1...10).reversed().map { "\($0)" } && second.next == nil)
             }
+        }
+    }
+
+    @Test func `a hold is captured or returned, exactly once`() async throws {
+        try await withMemoryTenon { tenon in
+            let ledger = try await openBooks(in: tenon)
+            for (id, seconds) in [("kept", 3_600), ("lapsed", 0)] as [(String, Int64)] {
+                try await ledger.hold(
+                    .init(id: id, payer: "giro", payee: "savings", cents: 30), seconds: seconds)
+            }
+            #expect(try await ledger.balances(of: "alice") == ["giro": 40, "savings": 0])
+            #expect(try await ledger.holds(expiringWithin: 60).map(\.transfer.id) == ["lapsed"])
+            let returns = try await ledger.keys.watch(Ledger.balanceKey("giro").prefixRange)
+            let worker = Task { try await ledger.expireHolds() }
+            defer { worker.cancel() }
+            _ = try await returns.first { _ in true }
+            for _ in 0..<2 { try await ledger.capture("kept") }
+            await #expect(throws: Ledger.Refusal.unknownHold("lapsed")) {
+                try await ledger.capture("lapsed")
+            }
+            #expect(try await ledger.balances(of: "alice") == ["giro": 70, "savings": 30])
+            #expect(try await ledger.audit() == 0)
         }
     }
 

@@ -10,6 +10,18 @@ extension Keyspace {
         return keyspace
     }
 
+    /// Returns this keyspace with one deadline for all calls that have no timeout of their own.
+    package func ending(after timeout: Duration) -> Keyspace {
+        var keyspace = self
+        keyspace.defaultEnd = client.deadline(after: timeout)
+        return keyspace
+    }
+
+    /// Returns the deadline of a call that starts now.
+    func endOfCall(after timeout: Duration?) -> Instant {
+        if timeout == nil, let defaultEnd { defaultEnd } else { client.deadline(after: timeout) }
+    }
+
     /// The largest size of all values in the result of a call, in bytes.
     package var readBytesMax: Int { context?.readBytesMax ?? .max }
 

@@ -53,7 +53,7 @@ extension Keyspace {
         try Keyspace.check(from: from, to: to)
         return try await RangeDeleter(
             keyspace: self, keys: KeyInterval(lower: from, upper: to),
-            deadline: client.deadline(after: timeout)
+            deadline: endOfCall(after: timeout)
         ).run()
     }
 }

@@ -7,7 +7,7 @@ extension Keyspace {
     /// Whether the keyspace is under a legal hold. Without a leader of the directory, any copy tells.
     package func isUnderLegalHold() async throws(TenonError) -> Bool {
         _ = try? await client.perform(.ask(.describe), .tablet(.directory), timeout: .seconds(2))
-        let directory = try await client.directory(deadline: client.deadline(after: nil))
+        let directory = try await client.directory(deadline: endOfCall(after: nil))
         return directory.keyspace(named: name).map { !directory.safeguards[$0.id].holds.isEmpty }
             ?? false
     }
@@ -32,7 +32,7 @@ extension Keyspace {
         of range: ScanRange = ScanRange(), timeout: Duration? = nil
     ) async throws -> Version {
         try Keyspace.check(from: range.from, to: range.to)
-        return try await holdNewest(of: range, client.deadline(after: timeout))
+        return try await holdNewest(of: range, endOfCall(after: timeout))
     }
 
     func holdNewest(of range: ScanRange, _ deadline: Instant) async throws(TenonError) -> Version {
@@ -82,7 +82,7 @@ extension Keyspace {
     package func holdHistory(
         of range: ScanRange, at version: Version, timeout: Duration? = nil
     ) async throws(TenonError) {
-        try await askAllTablets(range.hold(at: version), client.deadline(after: timeout))
+        try await askAllTablets(range.hold(at: version), endOfCall(after: timeout))
     }
 
     /// The keys of a tablet that has not confirmed a hold, and the reason.
@@ -95,9 +95,9 @@ extension Keyspace {
     package func renewHistory(of range: ScanRange, at version: Version) async throws(TenonError)
         -> [HoldFailure]
     {
-        try await withEachTablet(of: range, client.deadline(after: nil)) { tablet in
+        try await withEachTablet(of: range, endOfCall(after: nil)) { tablet in
             do throws(TenonError) {
-                _ = try await ask(tablet, range.hold(at: version), client.deadline(after: nil))
+                _ = try await ask(tablet, range.hold(at: version), endOfCall(after: nil))
                 return HoldFailure?.none
             } catch {
                 guard error.kind != .moved, error.kind != .cancelled else { throw error }
@@ -128,7 +128,7 @@ extension Keyspace {
     package func releaseHistory(
         of range: ScanRange, at version: Version, timeout: Duration? = nil
     ) async throws(TenonError) {
-        let deadline = client.deadline(after: timeout)
+        let deadline = endOfCall(after: timeout)
         var release = range.hold(at: version)
         release.holdsHistory = false
         try await askAllTablets(release, deadline)
@@ -175,7 +175,7 @@ extension Keyspace {
             do {
                 return try await all.map(width: Keyspace.tabletsAskedAtOnce, body)
             } catch {
-                deadline = max(deadline, client.deadline(after: nil))
+                deadline = max(deadline, endOfCall(after: nil))
                 throw error as? TenonError ?? TenonError(.cancelled, .unknown, "\(error)")
             }
         }

@@ -61,7 +61,7 @@ extension Keyspace {
         try Keyspace.check(key)
         let answer = try await perform(
             .ask(.lifetime(key: key, staleness: staleness)), .key(keyspace: name, key),
-            deadline: client.deadline(after: timeout))
+            deadline: endOfCall(after: timeout))
         guard case .document(let bytes) = answer, let read = try? LifetimeAnswer(decoding: bytes)
         else { throw answer.unexpectedAnswer }
         let left = read.remainingMilliseconds.map { Duration.milliseconds($0) }

@@ -75,7 +75,7 @@ extension Keyspace {
     ) async throws(TenonError) -> [Response<StoredValue?>] {
         for key in keys { try Keyspace.check(key) }
         guard !keys.isEmpty else { return [] }
-        let deadline = client.deadline(after: timeout)
+        let deadline = endOfCall(after: timeout)
         return try await following { () async throws(TenonError) in
             try await body(try await byTablet(keys, Array(keys.indices), deadline), deadline)
         }

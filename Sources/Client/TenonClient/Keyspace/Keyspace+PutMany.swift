@@ -72,7 +72,7 @@ extension Keyspace {
         let keys = records.map(\.key)
         try Keyspace.check(keys)
         for record in records { try Keyspace.check(value: record.value) }
-        var deadline = client.deadline(after: job.timeout)
+        var deadline = endOfCall(after: job.timeout)
         var versions = [Version?](repeating: nil, count: records.count)
         var left = Array(records.indices)
         // If a tablet was split, the next pass assigns its remaining records to the new tablets.
@@ -87,7 +87,7 @@ extension Keyspace {
             let unmet = Set(ends.flatMap(\.unmet))
             left.removeAll { versions[$0] != nil || unmet.contains($0) }
             if job.pace != nil, !unmet.isEmpty || ends.contains(where: { !$0.written.isEmpty }) {
-                deadline = client.deadline(after: job.timeout)
+                deadline = endOfCall(after: job.timeout)
             }
         }
         return versions
@@ -188,7 +188,7 @@ extension Keyspace {
             let size = Keyspace.sizeOfRequest(rest, of: job.records, job.pace)
             let part = rest.prefix(size.count)
             let began = now
-            let deadline = job.pace == nil ? deadline : client.deadline(after: job.timeout)
+            let deadline = job.pace == nil ? deadline : endOfCall(after: job.timeout)
             do throws(TenonError) {
                 if let version = try await putPart(job.transaction(for: part), in: tablet, deadline)
                 {

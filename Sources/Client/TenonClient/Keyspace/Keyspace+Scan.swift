@@ -22,7 +22,8 @@ public struct ScanRange: Hashable, Sendable {
         self.isReversed = isReversed
     }
 
-    var keys: KeyInterval { KeyInterval(lower: from, upper: to) }
+    /// The keys of the range, without its direction.
+    package var keys: KeyInterval { KeyInterval(lower: from, upper: to) }
 }
 
 extension Keyspace {

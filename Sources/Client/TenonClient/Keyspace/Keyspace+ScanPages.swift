@@ -18,7 +18,7 @@ extension Keyspace {
     ) async throws(TenonError) -> ScanPage {
         try Keyspace.check(from: range.from, to: range.to)
         try Keyspace.check(pageLimit: limit)
-        let deadline = client.deadline(after: timeout)
+        let deadline = endOfCall(after: timeout)
         let scan = ScanRequest(
             from: range.from, to: range.to, limit: limit, isReversed: range.isReversed, at: version,
             staleness: staleness)

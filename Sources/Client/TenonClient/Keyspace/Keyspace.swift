@@ -16,6 +16,8 @@ public struct Keyspace: Sendable {
     var context: CallContext?
     /// False only in ``unconfirmed``.
     var confirmsReads = true
+    /// The deadline of calls without a timeout; nil for the client's timeout.
+    var defaultEnd: Instant?
 
     /// The current time, on the clock of all deadlines.
     package var now: Instant { client.now }
@@ -66,7 +68,7 @@ public struct Keyspace: Sendable {
         timeout: Duration? = nil
     ) async throws(TenonError) -> Response<StoredValue?> {
         try Keyspace.check(key)
-        let deadline = client.deadline(after: timeout)
+        let deadline = endOfCall(after: timeout)
         let answer = try await client.loop.perform(
             Call(
                 work: .ask(.get(key: key, at: version, staleness: staleness)),
@@ -121,7 +123,7 @@ public struct Keyspace: Sendable {
         try Keyspace.check(condition)
         let (outcome, point) = try await commit(
             .put(key: key, value: value, condition: condition), .key(keyspace: name, key),
-            client.deadline(after: timeout))
+            endOfCall(after: timeout))
         guard case .written(let version) = outcome else { throw outcome.unexpectedAnswer }
         return Response(version, at: Point(tablet: point.tablet, version: version))
     }
@@ -150,7 +152,7 @@ public struct Keyspace: Sendable {
         try Keyspace.check(condition)
         let (outcome, point) = try await commit(
             .delete(key: key, condition: condition), .key(keyspace: name, key),
-            client.deadline(after: timeout))
+            endOfCall(after: timeout))
         guard case .deleted(let version, let found) = outcome else {
             throw outcome.unexpectedAnswer
         }

@@ -89,7 +89,7 @@ package struct PacedPages {
     /// Returns the tablets, unless the name now means another keyspace. A new walk has no token
     /// that would show this.
     private mutating func tabletsOfOrigin() async throws(TenonError) -> [TabletDescriptor] {
-        let deadline = keyspace.client.deadline(after: nil)
+        let deadline = keyspace.endOfCall(after: nil)
         let lineage = try await keyspace.lineage(continuing: origin, of: "the scan", deadline)
         origin = lineage.origin
         return lineage.tablets

@@ -13,7 +13,7 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
         [.unavailable, .overloaded, .conflict, .diskFull, .sessionExpired, .historyGone]
     }
 
-    private let queue: TenonQueue<Message>
+    private let queue: QueueRules
     private let reader: QueueReader
     private let writer: QueueWriter
     private let surroundings: Surroundings
@@ -21,14 +21,14 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
     private let handler: @Sendable (Job) async throws -> Void
 
     init(
-        of queue: TenonQueue<Message>, in keyspace: Keyspace, lease: TimeSpan,
+        of queue: QueueRules, in keyspace: Keyspace,
         handler: @escaping @Sendable (Job) async throws -> Void
-    ) {
+    ) throws {
         self.queue = queue
-        reader = QueueReader(of: queue.keys, in: keyspace)
-        writer = QueueWriter(of: queue, in: keyspace, lease: lease)
+        reader = try QueueReader(of: queue.keys, in: keyspace)
+        writer = QueueWriter(of: queue, in: keyspace)
         surroundings = keyspace.client.surroundings
-        self.lease = lease
+        lease = queue.lease
         self.handler = handler
     }
 
@@ -108,7 +108,7 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
         do {
             span = try await handle(held).since(start)
         } catch {
-            guard !Task.isCancelled else { throw TenonError.cancellation }
+            guard !Task.isCancelled else { return .interrupted(held) }
             try await writer.fail(held, because: "\(error)")
             return .handled(key: held.key, deletions: [], span: surroundings.now.since(start))
         }
@@ -122,7 +122,7 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
         let stored = StoredValue(bytes: held.message.value, version: .zero)
         let job = Job(
             message: try stored.decoded(as: Message.self),
-            id: TupleKey(held.message.stamp).tenonBytes.urlText,
+            id: QueueKeys.id(of: held.message.stamp),
             attempt: held.message.attempts + 1, key: held.key)
         return try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await renewLease(of: held) }
@@ -138,7 +138,7 @@ struct QueueConsumer<Message: Codable & Sendable>: Sendable {
         var isHeld = true
         while isHeld, !Task.isCancelled, surroundings.now < end {
             try await surroundings.pause(lease / 3)
-            try await enduringOutages { isHeld = try await writer.renew(held) }
+            try await enduringOutages { isHeld = try await writer.renew(held.key) }
         }
     }
 }

@@ -37,6 +37,8 @@ struct QueueSchedule {
         case claimUnknown([HeldMessage])
         /// `deletions` is empty if the job has failed.
         case handled(key: Bytes, deletions: [Bytes], span: TimeSpan)
+        /// The end of the consumer has stopped the handler.
+        case interrupted(HeldMessage)
         case deleted
         case gaveBack
         case woken
@@ -91,7 +93,7 @@ struct QueueSchedule {
             return .handle(held)
         }
         if deleting.isEmpty, !finished.isEmpty {
-            deleting = QueueBatch.take(from: &finished) { $0.reduce(0) { $0 + $1.count + 64 } }
+            deleting = QueueBatch.take(from: &finished, bytes: QueueBatch.bytesToDelete)
             return .delete(deleting)
         }
         if !isFetching, let step = nextFetch() {
@@ -159,6 +161,9 @@ struct QueueSchedule {
             running.remove(key)
             if !deletions.isEmpty { finished.append(deletions) }
             pace.jobEnded(after: span)
+        case .interrupted(let held):
+            running.remove(held.key)
+            returning.append(held)
         case .failed(.handle(let held)): running.remove(held.key)
         case .deleted: deleting = []
         case .failed(.delete(let jobs)):

@@ -10,12 +10,12 @@ struct QueueWriter: Sendable {
     private let keyspace: Keyspace
     private let lease: TimeSpan
 
-    init<Message>(of queue: TenonQueue<Message>, in keyspace: Keyspace, lease: TimeSpan) {
-        keys = queue.keys
-        attemptsMax = queue.attemptsMax
-        retryPause = TimeSpan(queue.retryPause)
+    init(of rules: QueueRules, in keyspace: Keyspace) {
+        keys = rules.keys
+        attemptsMax = rules.attemptsMax
+        retryPause = rules.retryPause
         self.keyspace = keyspace
-        self.lease = lease
+        lease = rules.lease
     }
 
     /// The cluster's time, so that the clocks of the workers need not agree.
@@ -83,13 +83,14 @@ struct QueueWriter: Sendable {
         }
     }
 
-    /// Makes messages that no handler has got due at once, and restores their attempts.
+    /// Makes messages that no handler has finished due at once, and restores their attempts.
     ///
     /// They cannot wait again, because other consumers have passed their waiting keys.
     func giveBack(_ messages: [HeldMessage]) async throws {
         let steps = messages.flatMap { held in
             let next = keys.dueAtOnce(held.message.stamp, attempts: held.message.attempts)
             return move(held.message, from: held.key, to: next)
+                + [.delete(keys.renewal(of: held.key))]
         }
         guard try await !commitDespiteCancellation(steps), messages.count > 1 else { return }
         // Another worker has taken one of them, or a claim with an unknown outcome has not run.
@@ -116,10 +117,10 @@ struct QueueWriter: Sendable {
     // MARK: Single jobs
 
     /// Extends a lease. Returns false if the message has left its key.
-    func renew(_ held: HeldMessage) async throws -> Bool {
+    func renew(_ key: Bytes) async throws -> Bool {
         let due = clusterTime.later(by: lease).milliseconds
         return try await keyspace.transaction(
-            if: [.key(held.key, .present)], then: [.put(keys.renewal(of: held.key), "\(due)")]
+            if: [.key(key, .present)], then: [.put(keys.renewal(of: key), "\(due)")]
         ).succeeded
     }
 

@@ -28,6 +28,9 @@ enum QueueBatch {
     /// The largest number of messages.
     static let countMax = Limits.transactionOperationsMax / operationsPerMessage
 
+    /// Returns an upper bound of the size of the steps that delete the keys of a job, in bytes.
+    static func bytesToDelete(_ keys: [Bytes]) -> Int { keys.reduce(0) { $0 + $1.count + 64 } }
+
     /// Removes and returns the first elements that fit into one transaction, but at least one.
     static func take<Element>(
         from elements: inout ArraySlice<Element>, atMost limit: Int = countMax,

@@ -1,3 +1,4 @@
+public import FoundationEssentials
 public import TenonCore
 
 /// A queue of messages, for example an outbox. See <doc:AppendsAndQueues>.
@@ -28,7 +29,6 @@ public struct TenonQueue<Message: Codable & Sendable>: Sendable {
         public let json: Bytes
         /// The beginning of the last error's description.
         public let reason: String
-        let stamp: TupleKey.Part
     }
 
     /// The first part of all keys of the queue.
@@ -45,6 +45,8 @@ public struct TenonQueue<Message: Codable & Sendable>: Sendable {
 
     /// The keys of the messages that wait for their first attempt.
     public var waiting: ScanRange { keys.waiting.prefixRange }
+    /// The keys of the messages that wait for their due time.
+    public var scheduled: ScanRange { keys.scheduled.prefixRange }
     /// The keys of the messages that a worker holds, or that wait for a further attempt.
     public var leased: ScanRange { keys.leased.prefixRange }
     /// The keys of the failed messages.
@@ -53,72 +55,33 @@ public struct TenonQueue<Message: Codable & Sendable>: Sendable {
     var keys: QueueKeys { QueueKeys(name: name) }
 }
 
-/// The keys of a queue. A message has exactly one of them, and keeps the stamp of its append:
-///
-///     name · "waiting" · stamp
-///     name · "leased" · due time in ms · stamp · attempts so far
-///     name · "failed" · stamp · reason
-///
-/// A worker renews a lease under a further key, so the key of its job never changes. The value is
-/// the new due time, because a restore or an import can drop a TTL:
-///
-///     name · "renewed" · due time in ms · stamp · attempts so far
-struct QueueKeys {
-    /// The longest reason, in Unicode scalars.
-    private static let reasonMax = 200
-
-    let name: String
-
-    var waiting: TupleKey { TupleKey(name, "waiting") }
-    var leased: TupleKey { TupleKey(name, "leased") }
-    var failed: TupleKey { TupleKey(name, "failed") }
-
-    /// Returns the stamp and the attempts in the key of a waiting or leased message.
-    func state(in key: Bytes) throws -> (stamp: TupleKey.Part, attempts: Int) {
-        let parts = try TupleKey(bytes: key).parts
-        if parts.count == 3 { return (parts[2], 0) }
-        guard parts.count == 5, case .integer(let attempts) = parts[4] else { throw foreignKey }
-        return (parts[3], Int(Int32(clamping: attempts)))
-    }
-
-    /// Returns the stamp and the reason in the key of a failed message.
-    func failure(in key: Bytes) throws -> (stamp: TupleKey.Part, reason: String) {
-        let parts = try TupleKey(bytes: key).parts
-        guard parts.count == 4, case .text(let reason) = parts[3] else { throw foreignKey }
-        return (parts[2], reason)
-    }
-
-    private var foreignKey: TenonError {
-        TenonError(.malformedValue, .notApplied, "queue \"\(name)\" has a foreign key")
-    }
-
-    /// Returns the key that extends the lease of a leased message.
-    func renewal(of key: Bytes) -> Bytes {
-        Bytes(TupleKey(name, "renewed").tenonBytes.array + key.array[leased.tenonBytes.count...])
-    }
-
-    /// Whether the value of a renewal's key still extends its lease.
-    static func extendsLease(_ renewal: StoredValue?, at time: WallTime) -> Bool {
-        renewal?.text.flatMap { UInt64($0) }.map { $0 > time.milliseconds } ?? false
-    }
-
-    /// Returns the key of a message that any worker may take, before all waiting messages.
-    func dueAtOnce(_ stamp: TupleKey.Part, attempts: Int) -> Bytes {
-        leased.appending(0, stamp, attempts).tenonBytes
-    }
-
-    func failed(_ stamp: TupleKey.Part, because reason: String) -> Bytes {
-        let start = String(String.UnicodeScalarView(reason.unicodeScalars.prefix(Self.reasonMax)))
-        return failed.appending(stamp, start).tenonBytes
-    }
-}
-
 extension TransactionScope {
     /// Adds a message to a queue, if the transaction is committed.
     ///
     /// - Throws: ``TenonError/Kind/invalid`` if the message cannot be encoded.
     public func enqueue<Message>(_ message: Message, in queue: TenonQueue<Message>) throws {
-        try append(to: queue.keys.waiting, json: message)
+        try enqueue(message, at: queue.keys.entrance(due: nil))
+    }
+
+    /// Adds a message that no worker gets before `due`, by the cluster's time. An idle consumer
+    /// finds it within a second after that.
+    public func enqueue<Message>(_ message: Message, in queue: TenonQueue<Message>, due: Date)
+        throws
+    {
+        try enqueue(message, at: queue.keys.entrance(due: due.unixMilliseconds))
+    }
+
+    /// Adds a message that is due after `delay`. The clock of this machine does not matter.
+    public func enqueue<Message>(
+        _ message: Message, in queue: TenonQueue<Message>, after delay: Duration
+    ) async throws {
+        let now = try await keyspace.client.clusterTime(deadline).wallTime
+        let due = Int64(clamping: now.later(by: TimeSpan(delay)).milliseconds)
+        try enqueue(message, at: queue.keys.entrance(due: due))
+    }
+
+    private func enqueue(_ message: some Encodable, at prefix: TupleKey) throws {
+        try append(to: prefix, json: message)
         requireLastingValues()
     }
 
@@ -138,7 +101,8 @@ extension Keyspace {
     /// Passes the messages of a queue to `handler`, until the task is cancelled.
     ///
     /// Each message is delivered at least once. If the handler returns, the message is deleted. If
-    /// it throws, or its process dies, the message gets a further attempt. The call
+    /// it throws, or its process dies, the message gets a further attempt. A handler that the
+    /// cancellation interrupts gives its message back at once, and uses up no attempt. The call
     /// continues through outages, and any number of processes can consume the same queue.
     /// For quick handlers, it claims and deletes messages in batches: see <doc:AppendsAndQueues>.
     ///
@@ -160,7 +124,10 @@ extension Keyspace {
                 .invalid, .notApplied,
                 "a queue needs 1 to 1,024 workers, a lease of at least 1 ms, and an attempt")
         }
-        let consumer = QueueConsumer(of: queue, in: self, lease: TimeSpan(lease), handler: handler)
+        let rules = QueueRules(
+            keys: queue.keys, attemptsMax: queue.attemptsMax,
+            retryPause: TimeSpan(queue.retryPause), lease: TimeSpan(lease))
+        let consumer = try QueueConsumer(of: rules, in: self, handler: handler)
         try await consumer.run(workers: workers)
     }
 
@@ -173,8 +140,8 @@ extension Keyspace {
         for try await item in scan(queue.failed, pageLimit: min(limit, Self.pageLimit)).prefix(
             limit)
         {
-            let (stamp, reason) = try queue.keys.failure(in: item.key)
-            jobs.append(.init(key: item.key, json: item.value.bytes, reason: reason, stamp: stamp))
+            let reason = try queue.keys.failure(in: item.key).reason
+            jobs.append(.init(key: item.key, json: item.value.bytes, reason: reason))
         }
         return jobs
     }
@@ -184,12 +151,16 @@ extension Keyspace {
     public func retry<Message>(_ job: TenonQueue<Message>.FailedJob, in queue: TenonQueue<Message>)
         async throws
     {
-        let due = queue.keys.dueAtOnce(job.stamp, attempts: 0)
+        try await retry(job.key, among: queue.keys)
+    }
+
+    func retry(_ failed: Bytes, among keys: QueueKeys) async throws {
+        let due = keys.dueAtOnce(try keys.failure(in: failed).stamp, attempts: 0)
         try await transaction { tx in
-            guard try await tx.get(job.key) != nil else { return }
+            guard let message = try await tx.get(failed) else { return }
             tx.requireLastingValues()
-            tx.delete(job.key)
-            tx.put(due, job.json)
+            tx.delete(failed)
+            tx.put(due, message.bytes)
         }
     }
 }

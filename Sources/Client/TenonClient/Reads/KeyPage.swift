@@ -112,7 +112,7 @@ extension Keyspace {
     ) async throws(TenonError) -> KeyPage {
         let scanned = try await firstItems(
             of: try KeyPage.rest(of: range, limit: limit, after: cursor),
-            limit: limit + KeyPage.extraKeys, at: version, client.deadline(after: timeout)
+            limit: limit + KeyPage.extraKeys, at: version, endOfCall(after: timeout)
         ) { $0.key == cursor?.key ? 0 : $0.byteCount }
         return KeyPage(scanned.items, limit: limit, after: cursor, bytesMax: readBytesMax)
     }

@@ -12,7 +12,7 @@ extension Keyspace {
         of range: ScanRange, limit: Int, at version: Version? = nil, staleness: Staleness = .none
     ) async throws(TenonError) -> FirstItems {
         try await firstItems(
-            of: range, limit: limit, at: version, staleness: staleness, client.deadline(after: nil))
+            of: range, limit: limit, at: version, staleness: staleness, endOfCall(after: nil))
     }
 
     /// - Parameter weight: the part of ``readBytesMax`` that an item uses up.

@@ -23,7 +23,7 @@ public struct SnapshotScope: ReadScope {
     public func scan(_ range: ScanRange = ScanRange(), limit: Int? = nil) async throws -> [Item] {
         guard ranges.gaps(in: range.keys).isEmpty else { throw Self.outside }
         return try await keyspace.firstItems(
-            of: range, limit: limit ?? .max, at: version, keyspace.client.deadline(after: timeout)
+            of: range, limit: limit ?? .max, at: version, keyspace.endOfCall(after: timeout)
         ).items
     }
 
@@ -64,6 +64,6 @@ extension Keyspace {
         async throws(TenonError) -> Version
     {
         let ranges = try Keyspace.normalList(of: ranges)
-        return try await newestVersion(in: ranges, client.deadline(after: timeout))
+        return try await newestVersion(in: ranges, endOfCall(after: timeout))
     }
 }

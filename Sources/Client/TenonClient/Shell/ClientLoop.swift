@@ -35,7 +35,8 @@ final class ClientLoop: @unchecked Sendable {
     private var spareEffects = Dispatch.Effects()
     /// The open channels, by their link.
     private var channels: [(any Channel)?] = []
-    /// The connections of a simulated world, by their link.
+    private let localNode: (any LocalNode)?
+    /// The connections without a socket, by their link.
     private var carried: [Int: any TransportConnection] = [:]
     private var batch = Inbox.Batch()
     private var timer: Scheduled<Void>?
@@ -73,6 +74,7 @@ final class ClientLoop: @unchecked Sendable {
         settings.usesTLS = certificates != nil
         settings.token = configuration.token
         self.certificates = certificates
+        localNode = configuration.localNode
         log = ConnectionLog(configuration.logger)
 
         certificateTime = configuration.certificateTime ?? { .now }
@@ -213,6 +215,11 @@ final class ClientLoop: @unchecked Sendable {
     }
 
     // MARK: Called on the event loop
+
+    /// The present knowledge of tablets and leaders.
+    var routes: RouteTable {
+        _read { yield dispatch.routes }
+    }
 
     /// Passes the calls and cancellations of the inbox to ``Dispatch``.
     private func drain() {
@@ -367,8 +374,13 @@ final class ClientLoop: @unchecked Sendable {
         while channels.count <= link { channels.append(nil) }
         let endpoint = dispatch.links[link].endpoint
         let incarnation = dispatch.links[link].incarnation
+        let receiver = TransportReceiver(loop: self, link: link, incarnation: incarnation)
+        if dispatch.links[link].tunnelTarget == nil,
+            let connection = localNode?.connect(to: endpoint, for: receiver)
+        {
+            return carried[link] = connection
+        }
         if let world = surroundings.world {
-            let receiver = TransportReceiver(loop: self, link: link, incarnation: incarnation)
             guard dispatch.links[link].tunnelTarget == nil else {
                 return receiver.closed("a simulated world has no tunnels")
             }

@@ -1,6 +1,14 @@
 internal import NIOCore
+package import TenonDispatch
 
-/// A connection of a ``SimulatedWorld``.
+/// A node in the process of the client. It needs neither a socket nor TLS.
+package protocol LocalNode: Sendable {
+    /// Returns a connection if this node has the address, and takes clients; otherwise nil.
+    func connect(to address: HostAndPort, for receiver: TransportReceiver)
+        -> (any TransportConnection)?
+}
+
+/// A connection to a ``LocalNode``, or in a ``SimulatedWorld``.
 package protocol TransportConnection: Sendable {
     /// Sends bytes after all earlier bytes.
     func send(_ bytes: [UInt8])
@@ -18,8 +26,11 @@ package struct TransportReceiver: Sendable {
     package func opened() { loop.eventLoop.execute { loop.opened(link, incarnation: incarnation) } }
 
     /// Reports bytes of the node.
-    package func received(_ bytes: [UInt8]) {
+    ///
+    /// - Parameter taken: runs on the client's event loop, when the bytes no longer wait.
+    package func received(_ bytes: [UInt8], taken: (@Sendable () -> Void)? = nil) {
         loop.eventLoop.execute {
+            taken?()
             loop.received(bytes, on: link, incarnation: incarnation)
             loop.turnEnded()
         }

@@ -26,46 +26,71 @@ extension ReadScope {
         in table: TenonTable<ID, Record>, where path: KeyPath<Record, Value>, is value: Value,
         after: ID? = nil, limit: Int? = nil
     ) async throws -> [Record] {
+        var search = try await search(path, in: table)
+        search.keep(value.keyPart)
+        search.order(
+            isReversed: false,
+            after: after.flatMap { search.entry(for: value.keyPart, of: $0.keyPart) })
+        return try await search.run(limit: limit, in: self).map {
+            try $0.record.value.decoded(as: Record.self)
+        }
+    }
+
+    /// Reads the records whose indexed property lies in a range, in the order of values and IDs.
+    ///
+    /// ```swift
+    /// let due = try await tx.find(in: bills, where: \.due, from: nil, to: noon, limit: 100)
+    /// ```
+    /// - Parameters:
+    ///   - table: The table.
+    ///   - path: The property of an index.
+    ///   - from: The lowest value; nil for no bound.
+    ///   - to: The first value beyond the range; nil for no bound.
+    ///   - isReversed: Whether the highest value comes first.
+    ///   - last: The last record of the previous page, unchanged; nil for the first page.
+    ///   - limit: The largest number of records; nil for all.
+    /// - Throws: The errors of ``find(in:where:is:after:limit:)``.
+    public func find<ID, Record, Value: KeyPart>(
+        in table: TenonTable<ID, Record>, where path: KeyPath<Record, Value>, from: Value?,
+        to: Value?, isReversed: Bool = false, after last: Record? = nil, limit: Int? = nil
+    ) async throws -> [Record] {
+        var search = try await search(path, in: table)
+        search.keep(from: from?.keyPart, to: to?.keyPart)
+        let entry = last.flatMap {
+            search.entry(for: $0[keyPath: path].keyPart, of: table.id($0).keyPart)
+        }
+        search.order(isReversed: isReversed, after: entry)
+        return try await search.run(limit: limit, in: self).map {
+            try $0.record.value.decoded(as: Record.self)
+        }
+    }
+
+    private func search<ID, Record>(_ path: AnyKeyPath, in table: TenonTable<ID, Record>)
+        async throws -> IndexSearch
+    {
         guard let declared = table.indexes.first(where: { $0.path as AnyKeyPath == path }) else {
-            throw table.error(.invalid, "the property has no index")
+            throw table.rules.error(.invalid, "the property has no index")
         }
-        let schema = try await schema(of: table)
-        guard let index = schema.indexes.first(where: { $0.name == declared.name }), index.isReady
-        else {
-            throw table.error(
-                .invalid, "the index \"\(declared.name)\" is not built: call buildIndexes")
-        }
-        let prefix = table.entries(of: index.number).appending(value)
-        if index.isUnique, after == nil, limit != 0 {
-            let entry = try await get(prefix).map { Item(key: prefix.tenonBytes, value: $0) }
-            return try await records(of: entry.map { [$0] } ?? [], in: index, of: table)
-        }
-        var range = prefix.prefixRange
-        if let after { range.from = prefix.appending(after).tenonBytes.successor }
-        var found: [Record] = []
-        repeat {
-            let wanted = limit.map { $0 - found.count }
-            let entries = try await scan(range, limit: wanted)
-            found += try await records(of: entries, in: index, of: table)
-            guard entries.count == wanted, let last = entries.last else { break }
-            range.from = last.key.successor
-        } while found.count != limit
-        return found
+        return try await IndexSearch(index: declared.rule.name, of: table.rules, in: self)
     }
 
     /// Returns the schema of a table. Without a stored one, returns the schema of its first write.
-    func schema<ID, Record>(of table: TenonTable<ID, Record>) async throws -> TableSchema {
-        if let stored = try await get(table.schemaKey, as: TableSchema.self) { return stored }
-        if !table.indexes.isEmpty, try await hasKey(in: table.records) {
+    func schema(of table: TableRules) async throws -> TableSchema {
+        if let stored = try await storedSchema(of: table) { return stored }
+        if !table.indexes.isEmpty, try await hasKey(in: table.records.prefixRange) {
             // The records are imported, unless another task of the closure has just written them.
-            return try await get(table.schemaKey, as: TableSchema.self) ?? TableSchema()
+            return try await storedSchema(of: table) ?? TableSchema()
         }
         var schema = TableSchema()
         schema.add(missingFrom: table, isReady: true)
         return schema
     }
 
-    /// Whether a range has a key. A transaction peeks, because its scans need the right `export`.
+    func storedSchema(of table: TableRules) async throws -> TableSchema? {
+        try await get(table.schemaKey).map { try TableSchema($0, of: table) }
+    }
+
+    /// Whether a range has a key. A transaction peeks, so that other new records cause no new run.
     private func hasKey(in range: ScanRange) async throws -> Bool {
         guard let tx = self as? TransactionScope else {
             return try await !scan(range, limit: 1).isEmpty
@@ -74,17 +99,6 @@ extension ReadScope {
         // With this second read, the closure runs again if the key came together with a schema.
         _ = try await get(key)
         return true
-    }
-
-    /// Reads the records of entries. Skips an entry whose record was changed outside of the table.
-    private func records<ID, Record>(
-        of entries: [Item], in index: TableSchema.Index, of table: TenonTable<ID, Record>
-    ) async throws -> [Record] {
-        let stored = try await getMany(entries.map { table.key(referencedBy: $0.value.bytes) })
-        return try zip(entries, stored).compactMap { entry, stored in
-            let record = try stored?.decoded(as: Record.self)
-            return record.flatMap { table.entry(of: $0, in: index) == entry.key ? $0 : nil }
-        }
     }
 }
 

@@ -1,4 +1,5 @@
 public import TenonCore
+internal import TenonText
 
 /// Records of one type, with their indexes.
 ///
@@ -11,8 +12,7 @@ public import TenonCore
 public struct TenonTable<ID: KeyPart, Record: Codable & Sendable>: BytesConvertible, Sendable {
     /// An index as the program declares it.
     struct Index: Sendable {
-        let name: String
-        let isUnique: Bool
+        let rule: TableRules.Index
         let path: any PartialKeyPath<Record> & Sendable
         let value: @Sendable (Record) -> TupleKey.Part
     }
@@ -32,24 +32,40 @@ public struct TenonTable<ID: KeyPart, Record: Codable & Sendable>: BytesConverti
     public func index<Value: KeyPart>(_ name: String, _ path: any KeyPath<Record, Value> & Sendable)
         -> TenonTable
     {
-        adding(name, path, isUnique: false)
+        adding(.init(name: name, isUnique: false, fields: nil), path)
     }
 
     /// Returns the table with an index in which no two records may have the same value, except nil.
     public func unique<Value: KeyPart>(
         _ name: String, _ path: any KeyPath<Record, Value> & Sendable
     ) -> TenonTable {
-        adding(name, path, isUnique: true)
+        adding(.init(name: name, isUnique: true, fields: nil), path)
+    }
+
+    /// Returns the table with an index of a computed property, which other languages can maintain.
+    ///
+    /// The property must be the value of the only field, or a ``TupleKey`` of the values of all.
+    public func index<Value: KeyPart>(
+        _ name: String, _ path: any KeyPath<Record, Value> & Sendable, fields: [IndexField]
+    ) -> TenonTable {
+        adding(.init(name: name, isUnique: false, fields: fields), path)
+    }
+
+    /// Returns the table with a unique index, like ``index(_:_:fields:)``.
+    public func unique<Value: KeyPart>(
+        _ name: String, _ path: any KeyPath<Record, Value> & Sendable, fields: [IndexField]
+    ) -> TenonTable {
+        adding(.init(name: name, isUnique: true, fields: fields), path)
     }
 
     private func adding<Value: KeyPart>(
-        _ name: String, _ path: any KeyPath<Record, Value> & Sendable, isUnique: Bool
+        _ rule: TableRules.Index, _ path: any KeyPath<Record, Value> & Sendable
     ) -> TenonTable {
         precondition(
-            !indexes.contains { $0.name == name }, "table \(self.name) has two indexes \(name)")
+            !indexes.contains { $0.rule.name == rule.name },
+            "table \(name) has two indexes \(rule.name)")
         var table = self
-        table.indexes.append(
-            Index(name: name, isUnique: isUnique, path: path) { $0[keyPath: path].keyPart })
+        table.indexes.append(Index(rule: rule, path: path) { $0[keyPath: path].keyPart })
         return table
     }
 
@@ -59,39 +75,57 @@ public struct TenonTable<ID: KeyPart, Record: Codable & Sendable>: BytesConverti
     public var prefixRange: ScanRange { TupleKey(name).prefixRange }
 
     /// The keys of all records, in the order of their IDs. Use it for scans, pages and watches.
-    public var records: ScanRange { TupleKey(name, Section.records).prefixRange }
+    public var records: ScanRange { TableRules.records(ofTable: name).prefixRange }
 
     /// Returns the key of a record.
-    public func key(of id: ID) -> TupleKey { TupleKey(name, Section.records, id) }
+    public func key(of id: ID) -> TupleKey { TableRules.key(of: id.keyPart, inTable: name) }
 
-    // MARK: Layout
+    // MARK: Records as JSON
 
-    private enum Section: Int, KeyPart { case records, entries, schema }
-
-    /// Returns the key of the record whose entries have this value.
-    func key(referencedBy reference: Bytes) -> Bytes {
-        Bytes(TupleKey(name, Section.records).tenonBytes.array + reference.array)
+    var rules: TableRules {
+        TableRules(
+            name: name, indexes: indexes.map(\.rule),
+            type: .swift(
+                decode: { properties(of: try $0.decoded(as: Record.self)) },
+                field: { field(ofIndex: $0, in: $1) }))
     }
 
-    /// The key of the ``TableSchema``.
-    var schemaKey: Bytes { TupleKey(name, Section.schema).tenonBytes }
+    private func properties(of record: Record) -> TableRules.Properties {
+        let values = indexes.map { ($0.rule.name, $0.value(record)) }
+        return (id(record).keyPart, Dictionary(uniqueKeysWithValues: values))
+    }
 
-    /// The prefix of an index's entries.
-    func entries(of number: Int) -> TupleKey { TupleKey(name, Section.entries, number) }
-
-    /// Returns the key of a record's entry in an index; nil if the record has none.
-    func entry(of record: Record, in index: TableSchema.Index) -> Bytes? {
-        guard let value = indexes.first(where: { $0.name == index.name })?.value(record),
-            value != .null
+    private func field(ofIndex name: String, in record: JSON) -> IndexField? {
+        // No trial could show that a computed property always has the value of a field.
+        guard let index = indexes.first(where: { $0.rule.name == name }),
+            MemoryLayout<Record>.offset(of: index.path) != nil
         else { return nil }
-        let key = entries(of: index.number).appending(value)
-        return (index.isUnique ? key : key.appending(id(record))).tenonBytes
+        let property = "\(index.path)".split(separator: ".").suffix(1).map(String.init)
+        return FieldSearch(record: record, names: property + [name]) {
+            (try? Bytes($0.bytes).decoded(as: Record.self)).map(index.value)
+        }.field()
     }
 
-    /// Returns the value of a record's entries.
-    func reference(to record: Record) -> Bytes { TupleKey(id(record)).tenonBytes }
+    /// Returns the JSON of a record, with the unknown fields of the value that it replaces.
+    func value(of record: Record, replacing stored: Bytes?) throws -> Bytes {
+        let key = key(of: id(record)).tenonBytes
+        var value = try Bytes(portableJSON: record)
+        if let stored {
+            guard let merged = try UnknownFields.adding(of: stored, to: value, as: Record.self)
+            else { throw rules.lossOfFields(in: key) }
+            value = merged
+        }
+        guard !indexes.isEmpty else { return value }
+        let written = try value.decoded(as: Record.self)
+        guard indexedValues(of: written) == indexedValues(of: record) else {
+            throw rules.error(
+                .invalid, "an indexed value changes when the record is decoded: store it as JSON",
+                in: key)
+        }
+        return value
+    }
 
-    func error(_ kind: TenonError.Kind, _ problem: String) -> TenonError {
-        TenonError(kind, .notApplied, "table \"\(name)\": \(problem)")
+    private func indexedValues(of record: Record) -> TupleKey {
+        TupleKey(parts: [id(record).keyPart] + indexes.map { $0.value(record) })
     }
 }

@@ -1,4 +1,21 @@
-internal import TenonCore
+package import TenonCore
+
+/// The change of one record.
+package struct RecordChange: Sendable {
+    let id: TupleKey.Part
+    let mayExist: Bool
+    /// Returns the new JSON for the stored value; nil to delete the record.
+    let value: @Sendable (_ stored: Bytes?) throws -> Bytes?
+
+    package init(
+        of id: TupleKey.Part, mayExist: Bool = true,
+        _ value: @escaping @Sendable (_ stored: Bytes?) throws -> Bytes?
+    ) {
+        self.id = id
+        self.mayExist = mayExist
+        self.value = value
+    }
+}
 
 /// The writes of tables.
 extension TransactionScope {
@@ -7,10 +24,11 @@ extension TransactionScope {
     /// Stored fields that the type `Record` lacks are kept. To remove them, delete the record first.
     ///
     /// - Throws: ``TenonError/Kind/notUnique`` if another record has the same value in a unique
-    ///   index. ``TenonError/Kind/invalid`` if the table has an index that the program lacks, if the
-    ///   value is new to a unique index that is not built, or if unknown fields cannot be kept.
+    ///   index. ``TenonError/Kind/invalid`` if the table has an index that the program cannot
+    ///   compute, if the value is new to a unique index that is not built, or if unknown fields
+    ///   cannot be kept.
     public func put<ID, Record>(_ record: Record, into table: TenonTable<ID, Record>) async throws {
-        try await replace(table.id(record), with: record, in: table, mayExist: true)
+        try await store(record, in: table, mayExist: true)
     }
 
     /// Stores a new record.
@@ -19,85 +37,101 @@ extension TransactionScope {
     public func insert<ID, Record>(_ record: Record, into table: TenonTable<ID, Record>)
         async throws
     {
-        try await replace(table.id(record), with: record, in: table, mayExist: false)
+        try await store(record, in: table, mayExist: false)
     }
 
     /// Deletes a record, if it exists.
     public func delete<ID, Record>(_ id: ID, from table: TenonTable<ID, Record>) async throws {
-        try await replace(id, with: nil, in: table, mayExist: true)
+        try await apply([RecordChange(of: id.keyPart) { _ in nil }], to: table.rules)
     }
 
-    private func replace<ID, Record>(
-        _ id: ID, with new: Record?, in table: TenonTable<ID, Record>, mayExist: Bool
+    private func store<ID, Record>(
+        _ record: Record, in table: TenonTable<ID, Record>, mayExist: Bool
     ) async throws {
+        let change = RecordChange(of: table.id(record).keyPart, mayExist: mayExist) {
+            try table.value(of: record, replacing: $0)
+        }
+        try await apply([change], to: table.rules)
+    }
+
+    /// Changes records together with their entries, one after the other.
+    package func apply(_ changes: [RecordChange], to table: TableRules) async throws {
         requireLastingValues()
-        let key = table.key(of: id).tenonBytes
-        _ = try await getMany([table.schemaKey, key])
-        let schema = try await schema(of: table)
-        try schema.check(against: table)
-        try await atomically { view in
-            let stored = view.value(of: key)?.bytes
-            guard mayExist || stored == nil else {
-                throw table.error(.notUnique, "a record has this ID already").naming(key)
+        let keys = changes.map { table.key(of: $0.id).tenonBytes }
+        let stored = try await getMany([table.schemaKey] + keys)
+        let first = stored[0] == nil ? try await schema(of: table) : TableSchema()
+        var pace = ChangePace(in: self)
+        if changes.count > 1 {
+            // Otherwise, each record would read its unique entries in a round of its own.
+            let unique = try await schema(of: table).indexes.filter(\.isUnique)
+            var entries: [Bytes] = []
+            for place in changes.indices where !unique.isEmpty {
+                let old = stored[place + 1]?.bytes
+                for case let value? in [old, try? changes[place].value(old)] {
+                    let record = IndexedRecord(value, at: keys[place], in: table)
+                    entries += unique.compactMap { try? record.entry(in: $0) }
+                }
+                try await pace.breathe()
+                if entries.count > Self.entriesAheadMax { break }
             }
-            // Only the old record tells which entries to remove.
-            let old =
-                schema.indexes.isEmpty
-                ? try? stored?.decoded(as: Record.self) : try stored?.decoded(as: Record.self)
-            if let new { try schema.checkUniqueRules(of: table, from: old, to: new) }
-            let value = try new.map { try table.value(of: $0, replacing: stored, readAs: old) }
-            var writes = try table.entryWrites(from: old, to: new, in: schema.indexes, view)
-            writes.append(value.map { .put(key, $0) } ?? .delete(key))
-            if view.value(of: table.schemaKey) == nil {
-                writes.append(try .put(table.schemaKey, json: schema))
+            _ = try await getMany(entries)
+        }
+        for (change, key) in zip(changes, keys) {
+            let writes = try await atomically { view in
+                let writes = try table.writes(for: change, at: key, firstSchema: first, view)
+                for write in writes { view.write(write.operation) }
+                return writes
             }
-            for write in writes { view.write(write.operation) }
+            guard changes.count > 1 else { return }
+            try pace.count(writes)
+            try await pace.breathe()
         }
     }
+
+    /// The number of unique entries after which a batch reads no further ones ahead.
+    private static let entriesAheadMax = 1_024
 }
 
-extension TenonTable {
-    /// Returns the JSON of a record, with the unknown fields of the value that it replaces.
-    fileprivate func value(of record: Record, replacing stored: Bytes?, readAs old: Record?) throws
-        -> Bytes
-    {
-        func refusal(_ problem: String) -> TenonError {
-            error(.invalid, problem).naming(key(of: id(record)).tenonBytes)
+extension TableRules {
+    /// Returns all writes for the change of a record whose value and schema were read.
+    ///
+    /// - Parameter firstSchema: the schema to store if the table has none.
+    /// - Throws: ``TransactionView/Unread``, or a refusal.
+    fileprivate func writes(
+        for change: RecordChange, at key: Bytes, firstSchema: TableSchema, _ view: TransactionView
+    ) throws -> [TransactionStep] {
+        let storedSchema = try view.value(of: schemaKey).map { try TableSchema($0, of: self) }
+        var schema = storedSchema ?? firstSchema
+        try schema.check(against: self)
+        let stored = view.value(of: key)?.bytes
+        guard change.mayExist || stored == nil else {
+            throw error(.notUnique, "this ID exists already", in: key)
         }
-        var value = try Bytes(portableJSON: record)
-        if let stored {
-            guard let merged = try UnknownFields.adding(of: stored, readAs: old, to: value) else {
-                throw refusal(
-                    "this change cannot keep the stored fields that \(Record.self) lacks: use a "
-                        + "program that knows them, or delete the record first to remove them")
-            }
-            value = merged
+        let value = try change.value(stored)
+        var writes: [TransactionStep] = [value.map { .put(key, $0) } ?? .delete(key)]
+        if !schema.indexes.isEmpty || !indexes.isEmpty {
+            // Only the old record tells which entries to remove.
+            let old = stored.map { IndexedRecord($0, at: key, in: self) }
+            let new = value.map { IndexedRecord($0, at: key, in: self) }
+            schema.learnFields(of: self, from: new?.json)
+            try new?.check(against: schema.indexes)
+            if let new { try schema.checkUniqueRules(of: self, from: old, to: new) }
+            writes = try entryWrites(from: old, to: new, in: schema.indexes, view) + writes
         }
-        guard !indexes.isEmpty else { return value }
-        let written = try value.decoded(as: Record.self)
-        guard indexedValues(of: written) == indexedValues(of: record) else {
-            throw refusal("an indexed value changes when the record is decoded: store it as JSON")
-        }
-        return value
-    }
-
-    private func indexedValues(of record: Record) -> TupleKey {
-        TupleKey(parts: [id(record).keyPart] + indexes.map { $0.value(record) })
+        if schema != storedSchema { writes.append(.put(schemaKey, try schema.value(for: self))) }
+        return writes
     }
 
     /// Returns the changes of indexes for the change of a record.
     ///
     /// - Throws: ``TransactionView/Unread``, or `notUnique`.
     func entryWrites(
-        from old: Record?, to new: Record?, in indexes: [TableSchema.Index], _ view: TransactionView
+        from old: IndexedRecord?, to new: IndexedRecord?, in indexes: [TableSchema.Index],
+        _ view: TransactionView
     ) throws -> [TransactionStep] {
-        guard let reference = (new ?? old).map(reference) else { return [] }
-        let changes = indexes.map { index in
-            (
-                index, old.flatMap { entry(of: $0, in: index) },
-                new.flatMap { entry(of: $0, in: index) }
-            )
-        }.filter { $1 != $2 }
+        guard let reference = (new ?? old).map({ reference(to: $0.key) }) else { return [] }
+        let changes = try indexes.map { ($0, try old?.entry(in: $0), try new?.entry(in: $0)) }
+            .filter { $1 != $2 }
         _ = try view.values(
             of: changes.filter(\.0.isUnique).flatMap { [$1, $2].compactMap(\.self) })
         var writes: [TransactionStep] = []
@@ -117,12 +151,12 @@ extension TenonTable {
     }
 
     /// Whether the record of an entry was changed or deleted outside of the table.
-    private func isOutdated(_ key: Bytes, in index: TableSchema.Index, _ view: TransactionView)
+    private func isOutdated(_ entry: Bytes, in index: TableSchema.Index, _ view: TransactionView)
         throws -> Bool
     {
-        guard let reference = view.value(of: key)?.bytes,
-            let stored = try view.values(of: [self.key(referencedBy: reference)])[0]
+        guard let key = view.value(of: entry).map({ key(referencedBy: $0.bytes) }),
+            let stored = try view.values(of: [key])[0]
         else { return true }
-        return entry(of: try stored.decoded(as: Record.self), in: index) != key
+        return try IndexedRecord(stored.bytes, at: key, in: self).hasLeft(entry, in: index)
     }
 }

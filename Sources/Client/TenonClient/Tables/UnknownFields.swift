@@ -1,4 +1,4 @@
-internal import TenonCore
+package import TenonCore
 internal import TenonText
 
 /// Keeps the parts of a stored record that the type of a program lacks, when the program replaces
@@ -7,26 +7,31 @@ internal import TenonText
 /// It merges three forms of the record: the *stored* JSON, the *known* JSON that the program's type
 /// makes of it, and the *new* JSON. Only the differences between the known and the new form are
 /// changes. The parser bounds the depth of all recursions.
-enum UnknownFields {
-    /// Returns the value to store; nil if unknown fields would be lost, or would change its meaning.
+package enum UnknownFields {
+    /// Returns the value to store; nil if unknown fields would be lost.
     ///
-    /// - Parameter old: the stored record; nil if the program cannot decode it.
-    static func adding<Record: Codable>(of stored: Bytes, readAs old: Record?, to new: Bytes) throws
-        -> Bytes?
-    {
-        let known = try old.map { try Bytes(portableJSON: $0) }
+    /// - Parameter known: nil if the program cannot decode the stored record.
+    package static func adding(of stored: Bytes, known: Bytes?, to new: Bytes) -> Bytes? {
         guard known != stored else { return new }
         guard let storedJSON = parse(stored), let newJSON = parse(new) else { return nil }
         guard let known = known.flatMap(parse) else {
             return storedJSON.hasFields(missingIn: newJSON) ? nil : new
         }
         guard let merged = merge(storedJSON, known, newJSON)?.bytes else { return nil }
-        guard merged != newJSON.bytes else { return new }
+        return merged == newJSON.bytes ? new : Bytes(merged)
+    }
+
+    /// Returns the value to store; nil if unknown fields would be lost, or would change its meaning.
+    static func adding<Record: Codable>(of stored: Bytes, to new: Bytes, as type: Record.Type)
+        throws -> Bytes?
+    {
+        let known = try (try? stored.decoded(as: type)).map { try Bytes(portableJSON: $0) }
+        guard let merged = adding(of: stored, known: known, to: new) else { return nil }
         // A decoder can read a field that its encoder never writes, such as a former name.
         func meaning(of value: Bytes) -> JSON? {
-            (try? Bytes(portableJSON: value.decoded(as: Record.self))).flatMap(parse)?.unordered
+            (try? Bytes(portableJSON: value.decoded(as: type))).flatMap(parse)?.unordered
         }
-        return meaning(of: Bytes(merged)) == meaning(of: new) ? Bytes(merged) : nil
+        return merged == new || meaning(of: merged) == meaning(of: new) ? merged : nil
     }
 
     private static func parse(_ bytes: Bytes) -> JSON? { try? JSONParser.parse(bytes.array[...]) }
@@ -68,6 +73,16 @@ enum UnknownFields {
 
     private static func values(of members: [JSON.Member]) -> [String: JSON] {
         Dictionary(members.map { ($0.name, $0.value) }) { first, _ in first }
+    }
+}
+
+extension TableRules {
+    /// Returns the refusal of a change for which ``UnknownFields`` has no value.
+    package func lossOfFields(in key: Bytes) -> TenonError {
+        error(
+            .invalid,
+            "this change cannot keep the stored fields that the program's type lacks: use a "
+                + "program that knows them, or delete the record first to remove them", in: key)
     }
 }
 

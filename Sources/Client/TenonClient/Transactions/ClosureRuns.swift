@@ -75,7 +75,7 @@ struct ClosureRuns {
     }
 
     /// Whether reads that contradict each other can be the cause of an error of the closure.
-    private static func mayFollowFromReads(_ error: any Error) -> Bool {
+    static func mayFollowFromReads(_ error: any Error) -> Bool {
         guard let error = error as? TenonError else { return !(error is CancellationError) }
         return [.invalid, .malformedValue, .notUnique, .keyReused].contains(error.kind)
     }
@@ -106,18 +106,16 @@ struct ClosureRuns {
             $0.condition.holds(of: $1.storedValue)
         }
         guard !added.isEmpty, isUnchanged else { return .outdated(result.version) }
-        let failed =
-            readsConditions && added.count == 1
-            ? added.first : try await failedAddition(among: added, in: view)
-        guard let failed else { return .outdated(result.version) }
-        throw TenonError(.conditionFailed, .notApplied, Keyspace.additionFailed, at: result.at)
-            .naming(failed)
+        guard let failed = try await failedAddition(among: added, in: view) else {
+            return .outdated(result.version)
+        }
+        throw TenonError.failedAddition(failed, at: result.at)
     }
 
-    /// Returns a key whose addition fails at an instant at which all reads hold. This takes a second
+    /// Returns an addition that fails at an instant at which all reads hold. This takes a second
     /// transaction, because a read of an adjusted key would end the sharing of its lock.
     private func failedAddition(among keys: [Bytes], in view: TransactionView)
-        async throws(TenonError) -> Bytes?
+        async throws(TenonError) -> FailedAddition?
     {
         var transaction = view.premise
         transaction.then = keys.map { .get(key: $0) }
@@ -130,10 +128,7 @@ struct ClosureRuns {
     /// Sends a transaction, unless its outcome would be unknown from the start.
     private func send(_ transaction: Transaction) async throws(TenonError) -> TransactionResult {
         guard !Task.isCancelled else { throw .cancellation }
-        guard keyspace.now < deadline else {
-            throw TenonError(
-                .unavailable, .notApplied, "the closure has taken longer than its timeout")
-        }
+        guard keyspace.now < deadline else { throw .closureTimedOut }
         do {
             return try await keyspace.run(transaction, deadline)
         } catch  where transaction.then.allSatisfy({ if case .get = $0 { true } else { false } }) {
@@ -141,4 +136,9 @@ struct ClosureRuns {
                 .because(error.reason)
         }
     }
+}
+
+extension TenonError {
+    static let closureTimedOut = TenonError(
+        .unavailable, .notApplied, "the closure has taken longer than its timeout")
 }

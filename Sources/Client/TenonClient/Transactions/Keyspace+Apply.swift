@@ -13,12 +13,14 @@ extension Keyspace {
     ///
     /// - Throws: ``TenonError/Kind/conditionFailed`` with the ``TenonError/failedKey`` and its
     ///   ``TenonError/current`` value. This is the key of the first failed condition, or else of
-    ///   the first failed addition. Also throws the errors of ``transaction(if:then:else:timeout:)``.
+    ///   the first failed addition. An addition to a value that is no whole number is a
+    ///   ``TenonError/Kind/malformedValue``. Also throws the errors of
+    ///   ``transaction(if:then:else:timeout:)``.
     @discardableResult
     public func apply(
         if conditions: [KeyCondition] = [], then steps: [TransactionStep], timeout: Duration? = nil
     ) async throws -> TransactionResult {
-        let deadline = client.deadline(after: timeout)
+        let deadline = endOfCall(after: timeout)
         let transaction = try Transaction(if: conditions, then: steps)
         var result = try await run(transaction, deadline)
         if result.succeeded { return result }
@@ -35,10 +37,13 @@ extension Keyspace {
         }
         if result.succeeded { return result }
         let cause = transaction.cause(of: result)
+        if let cause, !cause.isCondition {
+            throw TenonError.failedAddition(
+                (cause.key, cause.operand), current: cause.current, at: result.at)
+        }
         throw TenonError(
-            .conditionFailed, .notApplied,
-            cause?.isCondition == true ? "the condition does not hold" : Keyspace.additionFailed,
-            current: cause?.current, at: result.at
+            .conditionFailed, .notApplied, "the condition does not hold", current: cause?.current,
+            at: result.at
         ).naming(cause?.key)
     }
 }
@@ -49,6 +54,43 @@ package struct FailureCause: Sendable {
     package let current: StoredValue?
     /// False for an addition.
     package let isCondition: Bool
+    /// The value that an addition has met, after the earlier steps.
+    var operand: StoredValue?
+
+    /// Whether an addition has met a value that is no whole number.
+    package var isMalformed: Bool { operand?.isWholeNumber == false }
+}
+
+/// The key of an addition that fails, and the value that it meets.
+typealias FailedAddition = (key: Bytes, operand: StoredValue?)
+
+extension StoredValue {
+    fileprivate var isWholeNumber: Bool { Addition.number(in: bytes) != nil }
+}
+
+extension TenonError {
+    /// Returns the error of an addition. A program must not take a balance such as `100.50` for a
+    /// lack of money, so only a failed bound has a ``failedKey``.
+    static func failedAddition(
+        _ failed: FailedAddition, current: StoredValue? = nil, at point: Point
+    )
+        -> TenonError
+    {
+        guard failed.operand?.isWholeNumber == false else {
+            return outOfBounds(current: current, at: point).naming(failed.key)
+        }
+        let name = (try? TupleKey(bytes: failed.key).description) ?? "\(failed.key)"
+        return TenonError(
+            .malformedValue, .notApplied,
+            "the value of \(name) is no whole number of 64 bits: store amounts in minor units, such "
+                + "as cents", current: current, at: point)
+    }
+
+    static func outOfBounds(current: StoredValue? = nil, at point: Point? = nil) -> TenonError {
+        TenonError(
+            .conditionFailed, .notApplied, "the sum would be out of bounds", current: current,
+            at: point)
+    }
 }
 
 extension Transaction {
@@ -76,14 +118,16 @@ extension Transaction {
         }
         let stored = Dictionary(zip(decisiveKeys, values)) { first, _ in first }
         return failedAddition(on: stored).map {
-            FailureCause(key: $0, current: stored[$0] ?? nil, isCondition: false)
+            FailureCause(
+                key: $0.key, current: stored[$0.key] ?? nil, isCondition: false, operand: $0.operand
+            )
         }
     }
 
-    /// Returns the key of the first addition of `then` that fails on the `stored` values.
+    /// Returns the first addition of `then` that fails on the `stored` values.
     ///
     /// - Parameter stored: the values of all added keys before the transaction.
-    func failedAddition(on stored: [Bytes: StoredValue?]) -> Bytes? {
+    func failedAddition(on stored: [Bytes: StoredValue?]) -> FailedAddition? {
         var values = stored
         func write(_ key: Bytes, _ bytes: Bytes?, if condition: Condition = .none) {
             guard let old = values[key], condition.holds(of: old) else { return }
@@ -98,9 +142,8 @@ extension Transaction {
                 let range = KeyInterval(lower: from, upper: to)
                 for key in stored.keys where range.contains(key) { write(key, nil) }
             case .add(let addition):
-                guard let sum = addition.sum(with: values[addition.key] ?? nil) else {
-                    return addition.key
-                }
+                let operand = values[addition.key] ?? nil
+                guard let sum = addition.sum(with: operand) else { return (addition.key, operand) }
                 write(addition.key, sum)
             default: break
             }

@@ -25,7 +25,7 @@ extension Keyspace {
         timeout: Duration? = nil
     ) async throws -> TransactionResult {
         try await run(
-            Transaction(if: conditions, then: then, else: `else`), client.deadline(after: timeout))
+            Transaction(if: conditions, then: then, else: `else`), endOfCall(after: timeout))
     }
 
     /// Runs a transaction of encoded operations. Callers within this package get a typed error.
@@ -36,14 +36,14 @@ extension Keyspace {
     ) async throws(TenonError) -> TransactionResult {
         try await run(
             Transaction(conditions: conditions, then: then, else: `else`),
-            client.deadline(after: timeout))
+            endOfCall(after: timeout))
     }
 
     /// Runs a transaction whose scanned ranges may have any order.
     package func run(_ given: Transaction, timeout: Duration?) async throws(TenonError)
         -> TransactionResult
     {
-        let deadline = client.deadline(after: timeout)
+        let deadline = endOfCall(after: timeout)
         guard !given.scanned.isEmpty else { return try await run(given, deadline) }
         var transaction = given
         transaction.scanned = try Keyspace.normalList(of: given.scanned)
@@ -160,8 +160,9 @@ extension Keyspace {
     /// let left = try await stock.add(-1, to: "tickets", within: 0 ... .max)
     /// ```
     /// - Returns: The new number.
-    /// - Throws: ``TenonError/Kind/conditionFailed`` if the value is no number, or if the sum would
-    ///   leave `bounds`. Also throws the errors of ``put(_:_:if:timeout:)``.
+    /// - Throws: ``TenonError/Kind/conditionFailed`` if the sum would leave `bounds`, and
+    ///   ``TenonError/Kind/malformedValue`` if the value is no whole number. Also throws the errors
+    ///   of ``put(_:_:if:timeout:)``.
     @discardableResult
     public func add(
         _ amount: Int64, to key: some BytesConvertible,
@@ -187,12 +188,12 @@ extension Keyspace {
         let result = try await transaction(
             if: [], then: [.add(addition)], else: [.get(key: addition.key)], timeout: timeout)
         guard result.succeeded, let sum = result.results.first?.storedValue else {
-            throw result.failure(Keyspace.additionFailed)
+            let current = result.results.first?.storedValue?.compacted()
+            throw TenonError.failedAddition(
+                (addition.key, current), current: current, at: result.at)
         }
         return Response(sum.compacted(), at: result.at)
     }
-
-    static let additionFailed = "the value is no number, or the sum would be out of bounds"
 
     // MARK: Checks before a request is sent
 

@@ -53,7 +53,7 @@ extension Keyspace {
     package func abandon(_ transaction: Transaction, afterVoteFor key: Bytes)
         async throws(TenonError) -> Bool
     {
-        let deadline = client.deadline(after: nil)
+        let deadline = endOfCall(after: nil)
         var plan = TransactionAttempt(
             transaction, age: try await client.clusterTime(deadline), mayBeRepeated: false)
         guard case .vote(let run) = plan.nextStep(among: try await tabletMap(deadline)) else {

@@ -13,9 +13,13 @@ public final class TransactionScope: ReadScope {
     private let version: Version?
     /// The keyspace for reads that the end of the run checks in any case (Rule S18).
     private let checked: Keyspace
-    private let state = Locked(TransactionView())
+    private let state: Locked<TransactionView>
 
-    init(_ keyspace: Keyspace, at version: Version?, confirmsAllReads: Bool, _ deadline: Instant) {
+    init(
+        _ keyspace: Keyspace, at version: Version?, confirmsAllReads: Bool, _ deadline: Instant,
+        view: TransactionView = TransactionView()
+    ) {
+        state = Locked(view)
         (self.keyspace, self.version, self.deadline) = (keyspace, version, deadline)
         checked = confirmsAllReads ? keyspace : keyspace.unconfirmed
     }
@@ -149,8 +153,9 @@ public final class TransactionScope: ReadScope {
 
     /// Adds to a number. The closure does not read the key, so other additions cause no new run.
     ///
-    /// If the value is no number, or the sum would leave `bounds`, the transaction fails as
-    /// ``TenonError/Kind/conditionFailed`` and writes nothing. ``TenonError/failedKey`` is the key.
+    /// If the sum would leave `bounds`, the transaction fails as ``TenonError/Kind/conditionFailed``
+    /// and writes nothing. ``TenonError/failedKey`` is the key. A value that is no whole number is a
+    /// ``TenonError/Kind/malformedValue``.
     public func add(
         _ amount: Int64, to key: some BytesConvertible,
         within bounds: ClosedRange<Int64> = .min ... .max

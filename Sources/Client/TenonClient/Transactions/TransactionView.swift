@@ -27,6 +27,22 @@ struct TransactionView {
     /// Whether a write must not get a default lifetime.
     var needsLastingValues = false
 
+    init() {}
+
+    /// Creates the view of a transaction that another program has begun.
+    init(_ open: OpenTransaction) {
+        reads = open.reads
+        scanned = open.scanned.merged()
+        for operation in open.writes { write(operation) }
+    }
+
+    /// Returns the reads and writes since ``init(_:)``, with all scanned ranges.
+    func additions(to open: OpenTransaction) -> OpenTransaction {
+        OpenTransaction(
+            reads: reads.filter { open.reads[$0.key] == nil }, scanned: scanned,
+            writes: Array(writes.dropFirst(open.writes.count)))
+    }
+
     /// A transaction without steps, which succeeds if all reads would have the same results.
     var premise: Transaction {
         let conditions = reads.sorted { $0.key < $1.key }.map {

@@ -52,7 +52,7 @@ extension Keyspace {
         timeout: Duration? = nil
     ) async throws -> Watch {
         try Keyspace.check(from: range.from, to: range.isSingleKey ? nil : range.to)
-        let deadline = client.deadline(after: timeout)
+        let deadline = endOfCall(after: timeout)
         let epoch = try await client.directory(deadline: deadline).epoch
         let parts = try await start(of: range, after: position, inOrder: inOrder, deadline)
         let lineage = try await lineage(continuing: position?.origin, of: "the position", deadline)
@@ -118,7 +118,7 @@ extension Keyspace {
     public func history(
         of key: some BytesConvertible, limit: Int = Keyspace.pageLimit, timeout: Duration? = nil
     ) async throws -> [PastValue] {
-        let (key, deadline) = (key.tenonBytes, client.deadline(after: timeout))
+        let (key, deadline) = (key.tenonBytes, endOfCall(after: timeout))
         // The read waits for open transactions, so the history has every acknowledged write.
         let current = try await read(key, timeout: timeout).value
         var request = WatchRequest(from: key, to: key.successor, after: nil)

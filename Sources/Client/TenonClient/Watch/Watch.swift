@@ -53,7 +53,7 @@ public struct Watch: AsyncSequence, Sendable {
     /// Asks each tablet once, and throws if the caller lacks the right or the start is too old.
     /// Without this call, only the iterator finds these errors.
     package func confirm(timeout: Duration) async throws(TenonError) {
-        let deadline = keyspace.client.deadline(after: timeout)
+        let deadline = keyspace.endOfCall(after: timeout)
         try keyspace.require(start.epoch)
         try await keyspace.following { () async throws(TenonError) in
             var progress = WatchProgress(start.parts, isInOrder: false)
@@ -143,7 +143,7 @@ public struct Watch: AsyncSequence, Sendable {
         package mutating func receive() async throws(TenonError) {
             if progress.needsTablets {
                 let lineage = try await keyspace.lineage(
-                    continuing: origin, of: "the watch", keyspace.client.deadline(after: nil))
+                    continuing: origin, of: "the watch", keyspace.endOfCall(after: nil))
                 if progress.divide(among: lineage.tablets) { keyspace.context?.claim?.releaseAll() }
             }
             progress.logic = keyspace.client.loop.directory?.logic.inForce ?? progress.logic
@@ -157,7 +157,7 @@ public struct Watch: AsyncSequence, Sendable {
         ) {
             // A tablet is asked again only when the reader has taken its changes.
             keyspace.context?.claim?.release(tablet.tablet)
-            let deadline = keyspace.client.deadline(after: nil) + WatchRequest.waitMax
+            let deadline = keyspace.endOfCall(after: nil) + WatchRequest.waitMax
             let call = Call(
                 work: .ask(.watch(request)), route: .part(tablet.tablet, tablet.generation),
                 deadline: deadline, context: keyspace.context)

@@ -137,6 +137,16 @@ package struct RouteTable {
         leaders[tabletIndex] == NodeID(0) ? nil : leaders[tabletIndex]
     }
 
+    /// Returns the leader and the keys of the tablet that holds `key`; nil if either is unknown.
+    package func leader(of key: Bytes, inKeyspace name: String) -> (
+        node: NodeID, keys: KeyInterval
+    )? {
+        guard let place = keyspace(named: name).flatMap({ index(in: $0, holding: key) }),
+            let node = leader(at: place)
+        else { return nil }
+        return (node, KeyInterval(lower: tablets[place].lower, upper: tablets[place].upper))
+    }
+
     // MARK: Scouts
 
     /// The shortest time between two scouts for the same tablet. A *scout* is a request that the
