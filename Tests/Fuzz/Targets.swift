@@ -1,4 +1,5 @@
 import Foundation
+import NIOCore
 import TenonClient
 import TenonCore
 import TenonRaft
@@ -20,6 +21,10 @@ public func testOneInput(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
         let whole = RequestRecorder.requests(in: rest, readBytes: rest.count + 1)
         let cut = RequestRecorder.requests(in: rest, readBytes: choice + 1)
         precondition(whole == cut, "the size of reads changes \(whole) to \(cut)")
+    case "frames":
+        let whole = frames(in: rest, readBytes: rest.count + 1)
+        precondition(whole == frames(in: rest, readBytes: choice + 1), "the size of reads counts")
+        for case .request(let frame) in whole { _ = try? Gateway.call(of: frame) }
     case "json": parseJSON(bytes)
     case "text": parseText(String(decoding: bytes, as: UTF8.self))
     case "tokens":
@@ -39,9 +44,20 @@ private func checkRoundTrip<Input, Value: Equatable>(
     precondition((try? read(write(value))) == value, "\(value) does not survive a round trip")
 }
 
+private func frames(in bytes: [UInt8], readBytes: Int) -> [FrameReader.Event] {
+    var reader = FrameReader()
+    var events: [FrameReader.Event] = []
+    for start in stride(from: 0, to: bytes.count, by: readBytes) {
+        reader.append(ByteBuffer(bytes: bytes[start...].prefix(readBytes)))
+        while let event = reader.next() { events.append(event) }
+    }
+    return events
+}
+
 private func parseJSON(_ bytes: [UInt8]) {
     checkRoundTrip(bytes, { try JSONParser.parse($0[...]) }, \.bytes)
     _ = try? JSONRequest(JSONParser.parse(bytes[...]))
+    _ = BusinessRequest(Bytes(bytes), under: "key")
 }
 
 private func parseText(_ text: String) {

@@ -12,6 +12,8 @@
 //                                                   ├─▶ Gateway ─▶ TenonClient ─▶ leaders
 //                                                   └─▶ files of the console
 //
+// After an upgrade, a `FrameConnection` takes the place of `HTTPConnection`, and calls `Gateway`.
+//
 // ## Inputs
 //
 // - Requests in HTTP/1.1, with a client certificate or a service token.
@@ -38,3 +40,4 @@
 // - `Site/Gatekeeper.swift`: the checks of transport, origin and principal.
 // - `Server/HTTPConnection.swift`: the life of a connection, with its deadlines.
 // - `Gateway/Gateway.swift`: reads and writes. Watches and locks are beside it.
+// - `Frames/FrameConnection.swift`: the shared connection of the libraries.

@@ -90,21 +90,45 @@ package enum AnswerJSON {
     }
 
     /// The answer to a scan.
-    package static func page(_ page: ScanPage) -> JSON {
-        var members = [member(of: page.items)]
-        if let next = page.next {
-            members.append(.init("page", .string(Base64.encode(next.bytes))))
-        }
-        return ok(members, at: page.at, page.age)
+    package static func page(_ page: ScanPage) -> JSON { listed(rows(page)) }
+
+    /// The items of a scan or a page, and its answer without them.
+    package typealias Rows = (items: [Item], rest: JSON)
+
+    static func rows(_ page: ScanPage) -> Rows {
+        let next = page.next.map { [JSON.Member("page", .string(Base64.encode($0.bytes)))] } ?? []
+        return (page.items, ok(next, at: page.at, page.age))
     }
 
-    /// The answer to a page.
-    static func page(_ page: KeyPage) -> JSON {
+    static func rows(_ page: KeyPage) -> Rows {
         let next = page.next.map { [JSON.Member("next", .string($0.description))] } ?? []
-        return ok([member(of: page.items)] + next, at: nil)
+        return (page.items, ok(next, at: nil))
     }
 
-    private static func member(of items: [Item]) -> JSON.Member {
+    /// The answer to a scan or a page.
+    static func listed(_ rows: Rows) -> JSON {
+        guard case .object(var members) = rows.rest else { return rows.rest }
+        members.insert(member(of: rows.items), at: 1)
+        return .object(members)
+    }
+
+    /// The answer to a receipt.
+    static func receipt(_ read: Response<StoredValue?>, of request: BusinessRequest)
+        throws(TenonError) -> JSON
+    {
+        guard let stored = read.value?.bytes else {
+            return ok([.init("found", false)], at: read.at)
+        }
+        let answer: JSON.Member =
+            if let key = try request.decline(in: stored) {
+                .init("declined", bytes: key)
+            } else {
+                .init("result", bytes: try request.result(in: stored))
+            }
+        return ok([.init("found", true), answer], at: read.at)
+    }
+
+    static func member(of items: [Item]) -> JSON.Member {
         let objects = items.map { item in
             JSON.object([.init("key", bytes: item.key)] + JSON.members(of: item.value))
         }
@@ -126,7 +150,7 @@ package enum AnswerJSON {
                 [
                     .init("by", $0.isCondition ? "condition" : "addition"),
                     .init("key", bytes: $0.key),
-                ] + JSON.found($0.current)
+                ] + JSON.found($0.current) + ($0.isMalformed ? [.init("malformed", true)] : [])
             } ?? [.init("by", "range")]
         return ok(
             [
@@ -176,6 +200,7 @@ package enum AnswerJSON {
                 .init("retryAfterMs", .integer(seconds * 1_000 + atto / 1_000_000_000_000_000)))
         }
         if error.kind == .conditionFailed { members += JSON.found(error.current) }
+        if let key = error.failedKey { members.append(.init("key", bytes: key)) }
         if let at = error.at { members.append(.init("at", point(at))) }
         return .object(members)
     }

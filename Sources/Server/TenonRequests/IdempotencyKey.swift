@@ -19,12 +19,19 @@ package struct IdempotencyKey: Sendable {
     /// Reads a UUID, with or without quotes and hyphens. Returns nil for another text.
     package init?(_ text: String) {
         let isQuoted = text.hasPrefix("\"") && text.hasSuffix("\"")
-        guard let uuid = UUID(text: isQuoted ? text.dropFirst().dropLast() : text[...]),
-            uuid.uuid.6 >> 4 == 7
-        else { return nil }
-        digits = uuid.digits
-        let milliseconds = UInt64(uuid.bits >> 80)
-        time = WallTime(milliseconds: milliseconds)
+        guard let uuid = UUID(text: isQuoted ? text.dropFirst().dropLast() : text[...]) else {
+            return nil
+        }
+        self.init(bits: uuid.bits)
+    }
+
+    /// Returns nil unless the bits are a UUID of version 7.
+    package init?(bits: UInt128) {
+        guard bits >> 76 & 0xF == 7 else { return nil }
+        digits =
+            hexadecimal(UInt64(bits >> 64), digits: 16)
+            + hexadecimal(UInt64(truncatingIfNeeded: bits), digits: 16)
+        time = WallTime(milliseconds: UInt64(bits >> 80))
     }
 
     /// Runs `attempt` with the session of `write`, which has the write's fingerprint.
@@ -105,6 +112,16 @@ extension JSONRequest.Work {
         case .deleteRange(let from, let to): .deleteRange(from: from, to: to)
         case .transaction(_, _, let spelt): .transaction(spelt)
         case .get, .getWithLifetime, .getMany, .scan, .page, .snapshot, .refused: nil
+        case .receipt, .table, .queue: nil
         }
+    }
+
+    /// Throws if the work is a write that an idempotency key could not protect.
+    package func checkForIdempotencyKey() throws(TenonError) {
+        guard case .table(let request) = self, request.commitsChanges else { return }
+        throw TenonError(
+            .invalid, .notApplied,
+            "changeRecords takes no idempotency key: add \"within\":{}, and commit its answer with "
+                + "a txn")
     }
 }

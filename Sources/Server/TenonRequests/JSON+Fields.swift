@@ -9,7 +9,12 @@ extension JSON {
     static let rangeFields = ["prefix", "from", "to"]
     static let conditionFields = ["absent", "version", "value"]
     /// The fields with bytes. Each of them has a second form in base64, with the suffix `64`.
-    private static let byteFields: Set = ["key", "keys", "value", "prefix", "from", "to"]
+    private static let byteFields: Set = [
+        "key", "keys", "value", "prefix", "from", "to", "request", "result", "declined", "message",
+        "known",
+    ]
+    /// The largest number of values in a record, a message or a request under a business key.
+    private static let documentValuesMax = 1 << 20
 
     /// Throws an error if the object has a field that is not in `fields`. If such a field were
     /// ignored, a request could change more keys than its author wants.
@@ -34,6 +39,36 @@ extension JSON {
         case .string(let text)?: return text
         default: throw InputError("\"\(name)\" is not a string")
         }
+    }
+
+    func textNeeded(_ name: String) throws(InputError) -> String {
+        guard let text = try text(name) else { throw InputError("\"\(name)\" is missing") }
+        return text
+    }
+
+    /// Reads bytes that must be JSON.
+    func document(_ name: String) throws(InputError) -> (bytes: Bytes, json: JSON) {
+        switch self[name] {
+        case nil, .string: break
+        default: throw InputError("\"\(name)\" is JSON as text: put it into a string")
+        }
+        let bytes = try bytesNeeded(name)
+        do {
+            return (
+                bytes, try JSONParser.parse(bytes.array[...], valuesMax: JSON.documentValuesMax)
+            )
+        } catch {
+            throw InputError("the text of \"\(name)\" is not JSON: \(error)")
+        }
+    }
+
+    /// Reads the field `after`, which is the `next` of an earlier answer.
+    func continuation<Position>(_ parse: (String) -> Position?) throws(InputError) -> Position? {
+        guard let text = try text("after") else { return nil }
+        guard let position = parse(text) else {
+            throw InputError("\"after\" is no cursor: pass the \"next\" of an answer unchanged")
+        }
+        return position
     }
 
     /// Reads a truth value; false if the field is absent.

@@ -50,7 +50,16 @@ extension JSON {
 
     /// Reads the fields of a `txn`.
     func transaction() throws(InputError) -> JSONRequest.Work {
-        let conditions = try list("if").map { item throws(InputError) in try item.keyCondition() }
+        var conditions = try list("if").map { item throws(InputError) in try item.keyCondition() }
+        var absentKeys = Set(conditions.lazy.filter { $0.condition == .absent }.map(\.key))
+        for step in try list("then") where step["op"] == "receipt" {
+            let key = try step.bytesNeeded("key")
+            guard absentKeys.insert(key).inserted else { continue }
+            conditions.append(KeyCondition(key: key, condition: .absent))
+        }
+        guard try !list("else").contains(where: { $0["op"] == "receipt" }) else {
+            throw InputError("a receipt belongs into \"then\"")
+        }
         let scanned = try ranges("scanned")
         let then = try steps("then")
         let otherwise = try steps("else")
@@ -71,6 +80,39 @@ extension JSON {
         }
     }
 
+    /// Whether this `txn` has a step with one of these names.
+    func hasStep(among names: JSON...) -> Bool {
+        ["then", "else"].contains { list in
+            (try? self.list(list))?.contains { $0["op"].map(names.contains) == true } == true
+        }
+    }
+
+    /// Reads the fields `key` and `request`.
+    func businessRequest() throws(InputError) -> BusinessRequest {
+        BusinessRequest(try document("request").bytes, under: try bytesNeeded("key"))
+    }
+
+    private func receiptStep() throws(InputError) -> TransactionStep {
+        try accept(["op", "key", "request", "result", "declined", "expiresInMs"], in: "a receipt")
+        let (request, declined) = (try businessRequest(), try bytes("declined"))
+        guard (declined == nil) != (self["result"] ?? self["result64"] == nil) else {
+            throw InputError("a receipt needs either \"result\" or \"declined\"")
+        }
+        let value =
+            if let declined {
+                request.receipt(declinedBy: declined)
+            } else {
+                request.receipt(result: try document("result").bytes)
+            }
+        guard declined != nil || (try? request.result(in: value)) != nil else {
+            throw InputError("the \"result\" is nested too deep")
+        }
+        return TransactionStep(
+            operation: .putExpiring(
+                key: request.key, value: value,
+                lifetime: try lifetime() ?? BusinessRequest.lifetimeDefault))
+    }
+
     private func keyCondition() throws(InputError) -> KeyCondition {
         try accept(["key"] + JSON.conditionFields, in: "a condition")
         let condition = try conditionMembers()
@@ -88,7 +130,7 @@ extension JSON {
         return (steps, zip(items, steps).map { $0.spelling(of: $1.operation) })
     }
 
-    private func step() throws(InputError) -> TransactionStep {
+    func step() throws(InputError) -> TransactionStep {
         switch try text("op") {
         case "put":
             let key = try bytesNeeded("key")
@@ -123,9 +165,22 @@ extension JSON {
         case "append":
             try accept(["op", "prefix", "value"], in: "append in a txn")
             return .append(to: try bytesNeeded("prefix"), try bytesNeeded("value"))
+        case "receipt": return try receiptStep()
+        case "enqueue":
+            try accept(["op", "queue", "message", "dueAtMs"], in: "enqueue in a txn")
+            let due = try count("dueAtMs", .min ... .max).map(Int64.init)
+            let prefix = QueueKeys(name: try textNeeded("queue")).entrance(due: due)
+            return .append(to: prefix, try document("message").bytes)
+        case "finish":
+            try accept(["op", "job"], in: "finish in a txn")
+            guard let key = self["job"]?.jobKey else {
+                throw InputError("finish needs the \"job\" of a claim")
+            }
+            return .delete(key, if: .present)
         default:
             throw InputError(
-                "an op of a txn is put, add, adjust, append, get, delete or deleteRange")
+                "an op of a txn is put, add, adjust, append, get, delete, deleteRange, receipt, "
+                    + "enqueue or finish")
         }
     }
 

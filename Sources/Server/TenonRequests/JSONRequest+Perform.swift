@@ -5,7 +5,8 @@ package import TenonText
 extension JSONRequest {
     /// Executes the request on its keyspace, and returns the answer without the `id`.
     package func perform(on keys: Keyspace) async throws(TenonError) -> JSON {
-        switch work {
+        if needsLastingValues { try await keys.requireLastingValues(timeout: timeout) }
+        return switch work {
         case .put(let key, let value, let condition):
             AnswerJSON.written(
                 try await keys.write(key, value, if: condition, timeout: timeout))
@@ -30,14 +31,7 @@ extension JSONRequest {
         case .deleteRange(let from, let to):
             AnswerJSON.deletedRange(
                 try await keys.deleteRange(from: from, to: to, timeout: timeout))
-        case .scan(let range, let limit, let at, let page, let staleness):
-            AnswerJSON.page(
-                try await keys.readPage(
-                    range, limit: limit, at: at, staleness: staleness, page: page,
-                    timeout: timeout))
-        case .page(let range, let limit, let at, let cursor):
-            AnswerJSON.page(
-                try await keys.page(range, limit: limit, after: cursor, at: at, timeout: timeout))
+        case .scan, .page: AnswerJSON.listed(try await rows(on: keys))
         case .snapshot(let ranges):
             AnswerJSON.snapshot(try await keys.snapshotVersion(of: ranges, timeout: timeout))
         case .transaction(let transaction, explains: true, _):
@@ -47,6 +41,40 @@ extension JSONRequest {
         case .transaction(let transaction, explains: false, _):
             AnswerJSON.transacted(
                 try await keys.run(transaction, timeout: timeout), valueBytesMax: keys.readBytesMax)
+        case .receipt(let request):
+            try AnswerJSON.receipt(
+                try await keys.read(request.key, at: nil, staleness: .none, timeout: timeout),
+                of: request)
+        case .table(let request):
+            try await answer(on: keys) { try await request.perform(on: $0, timeout: timeout) }
+        case .queue(let request):
+            try await answer(on: keys) { try await request.perform(on: $0) }
+        }
+    }
+
+    /// Executes a scan or a page. Returns its items, and the other members of its answer.
+    package func rows(on keys: Keyspace) async throws(TenonError) -> AnswerJSON.Rows {
+        switch work {
+        case .scan(let range, let limit, let at, let page, let staleness):
+            AnswerJSON.rows(
+                try await keys.readPage(
+                    range, limit: limit, at: at, staleness: staleness, page: page,
+                    timeout: timeout))
+        case .page(let range, let limit, let at, let cursor):
+            AnswerJSON.rows(
+                try await keys.page(range, limit: limit, after: cursor, at: at, timeout: timeout))
+        default: preconditionFailure("only a scan and a page have rows")
+        }
+    }
+
+    /// Runs work of several calls, which all end with the request's timeout.
+    private func answer(on keys: Keyspace, _ work: (Keyspace) async throws -> [JSON.Member])
+        async throws(TenonError) -> JSON
+    {
+        do {
+            return .object([.init("ok", true)] + (try await work(keys.ending(after: timeout))))
+        } catch {
+            throw error as? TenonError ?? .cancellation
         }
     }
 

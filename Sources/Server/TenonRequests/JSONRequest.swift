@@ -21,6 +21,9 @@ package struct JSONRequest: Sendable {
         case snapshot([KeyInterval])
         /// If the transaction `explains`, its answer names the cause of a failure.
         case transaction(Transaction, explains: Bool, spelt: Transaction)
+        case receipt(BusinessRequest)
+        indirect case table(TableRequest)
+        indirect case queue(QueueRequest)
         /// A request that fits the OpenAPI file, but has no clear meaning.
         case refused(TenonError)
     }
@@ -32,11 +35,13 @@ package struct JSONRequest: Sendable {
     /// Whether the request starts only after all earlier requests are answered.
     package let isToWait: Bool
     package let work: Work
+    /// Whether the request must not run in a keyspace with a default TTL.
+    var needsLastingValues = false
 }
 
 extension JSONRequest {
     private static let timeoutMillisecondsDefault = 5_000
-    private static let timeoutMillisecondsMax = 600_000
+    package static let timeoutMillisecondsMax = 600_000
 
     /// Creates the request from a JSON object.
     ///
@@ -49,13 +54,15 @@ extension JSONRequest {
         timeout = try JSONRequest.timeout(in: json, or: defaultTimeout)
         guard let name = try json.text("op") else { throw InputError("\"op\" is missing") }
         work = try JSONRequest.work(name, json)
+        needsLastingValues = name == "txn" && json.hasStep(among: "enqueue")
     }
 
     /// Creates a request whose other fields have their defaults.
-    package init(_ work: Work, in keyspace: String) {
+    package init(_ work: Work, in keyspace: String, timeout: Duration? = nil) {
         self.init(
-            id: nil, keyspace: keyspace, timeout: .milliseconds(Self.timeoutMillisecondsDefault),
-            isToWait: false, work: work)
+            id: nil, keyspace: keyspace,
+            timeout: timeout ?? .milliseconds(Self.timeoutMillisecondsDefault), isToWait: false,
+            work: work)
     }
 
     /// Reads the field `timeoutMs`.
@@ -64,6 +71,14 @@ extension JSONRequest {
     {
         try json.count("timeoutMs", 1...timeoutMillisecondsMax).map { .milliseconds($0) }
             ?? fallback ?? .milliseconds(timeoutMillisecondsDefault)
+    }
+
+    /// Whether a request uses a business key, a table or a queue. Its texts then contain JSON or
+    /// keys, which no schema can describe.
+    package static func usesRecords(_ json: JSON) -> Bool {
+        guard case .string(let name) = json["op"] else { return false }
+        return name == "receipt" || json["table"] ?? json["queue"] != nil
+            || json.hasStep(among: "receipt", "enqueue", "finish")
     }
 
     /// The fields that every request accepts.
@@ -112,7 +127,7 @@ extension JSONRequest {
             return .page(
                 try json.range(isReversed: try json.flag("reverse")),
                 limit: try json.count("limit", 1...Limits.scanItemsMax) ?? 1_000,
-                at: try json.version("at"), after: try json.text("after").map(cursor))
+                at: try json.version("at"), after: try json.continuation { PageCursor($0) })
         case "snapshot":
             try accept(["of"])
             let ranges = try json.ranges("of")
@@ -120,19 +135,22 @@ extension JSONRequest {
         case "txn":
             try accept(["if", "scanned", "then", "else", "explain"])
             return try json.transaction()
+        case "receipt":
+            try accept(["key", "request"])
+            return .receipt(try json.businessRequest())
+        case "getRecord":
+            try accept(["table", "record", "at"])
+            let table = try json.table()
+            let key = table.key(of: try json.recordID(in: table, named: "record"))
+            return .get(key.tenonBytes, at: try json.version("at"), .none)
         default:
+            if let request = try TableRequest(name, json) { return .table(request) }
+            if let request = try QueueRequest(name, json) { return .queue(request) }
             throw InputError(
                 "\"\(name)\" is no op; there are put, add, get, getMany, delete, deleteRange, scan, "
-                    + "page, snapshot, txn, and in `tenon pipe` also watch, unwatch, lock, renew "
-                    + "and unlock")
+                    + "page, snapshot, txn, receipt, those of tables and queues in Records.md, and "
+                    + "in `tenon pipe` also watch, unwatch, lock, renew and unlock")
         }
-    }
-
-    private static func cursor(_ text: String) throws(InputError) -> PageCursor {
-        guard let cursor = PageCursor(text) else {
-            throw InputError("\"after\" is no cursor: pass the \"next\" of a page unchanged")
-        }
-        return cursor
     }
 
     private static func read(_ json: JSON) throws(InputError) -> Work {

@@ -48,6 +48,9 @@ package struct PipeCall: Sendable {
     package func answer(_ client: TenonClient) async -> JSON {
         let keys = client.keyspace(keyspace)
         do throws(TenonError) {
+            if key != nil, case .data(let request) = work {
+                try request.work.checkForIdempotencyKey()
+            }
             guard let key, let write else { return try await perform(on: keys, session: nil) }
             let time = try await client.wallTime(timeout: timeout)
             // No principal of HTTP has the empty name.

@@ -25,4 +25,5 @@
 // - `JSONRequest.swift`: the operations and their fields.
 // - `AnswerJSON.swift`: the answers.
 // - `PipeCall.swift`, `JSONLock.swift` and `IdempotencyKey.swift`: locks, and writes that run once.
+// - `TableRequest.swift` and `QueueRequest.swift`: tables and queues. The client has their rules.
 // - `JSONWatch.swift` and `WatchFeed.swift`: a watch, and its messages.

@@ -15,12 +15,17 @@ enum EpochHeader {
             guard let known = UInt64(text).map({ Epoch($0) }) else {
                 throw .malformed("the header \(name) needs the number from an earlier answer")
             }
-            guard let own else { throw .starting }
-            guard known <= own else {
-                throw Response(
-                    .serviceUnavailable, error: "unavailable",
-                    "a recovery has ended epoch \(own) of this node: ask a node of epoch \(known)")
-            }
+            try check(known, against: own)
+        }
+    }
+
+    /// Refuses a request whose client knows a newer epoch than `own`.
+    static func check(_ known: Epoch, against own: Epoch?) throws(Response) {
+        guard let own else { throw .starting }
+        guard known <= own else {
+            throw Response(
+                .serviceUnavailable, error: "unavailable",
+                "a recovery has ended epoch \(own) of this node: ask a node of epoch \(known)")
         }
     }
 }

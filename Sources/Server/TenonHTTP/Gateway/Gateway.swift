@@ -17,10 +17,13 @@ struct Gateway: Sendable {
     private static let notFound = Response(.notFound, error: "notFound", "the key has no value")
 
     let clients: GatewayClients
+    /// The clients on the event loop of the connections, for frames.
+    let frameClients: GatewayClients
     private let answers: AnswerPool
 
     /// - Parameter answerBytesMax: the memory for the values that running requests have read.
-    init(clients: GatewayClients, answerBytesMax: Int) {
+    init(clients: GatewayClients, frameClients: GatewayClients, answerBytesMax: Int) {
+        self.frameClients = frameClients
         self.clients = clients
         answers = AnswerPool(bytesMax: answerBytesMax)
     }
@@ -38,6 +41,7 @@ struct Gateway: Sendable {
             return try await using(keyspace, for: request, at: moment) { keys, context in
                 await call.run(on: keys.with(context), into: stream)
             }
+        case (.frames, _): return try upgrade(request, at: moment)
         case (.lock(let keyspace, let key), _):
             let call = try JSONLock(request, key: key)
             return try await using(keyspace, for: request, at: moment, writing: call.write) {
@@ -49,7 +53,11 @@ struct Gateway: Sendable {
             return try await using(
                 call.keyspace, for: request, id: call.id, at: moment, writing: work.write
             ) { keys, context throws(TenonError) in
-                try await Gateway.perform(work, of: call, on: keys.with(context), for: request)
+                if request.head.headers.contains(name: "Idempotency-Key") {
+                    try work.checkForIdempotencyKey()
+                }
+                return try await Gateway.perform(
+                    work, of: call, on: keys.with(context), for: request)
             }
         }
     }
@@ -67,19 +75,35 @@ struct Gateway: Sendable {
         let trace = headers.first(name: "traceparent").flatMap(TraceContext.init) ?? .none
         let entry = try clients.take(request.visitor.token)
         defer { entry.giveBack() }
-        func attempt(_ session: Session?) async throws(TenonError) -> Response {
+        do throws(TenonError) {
+            return try await run(
+                write(), once: key, of: request.visitor.name, at: moment, trace: trace
+            ) {
+                context throws(TenonError) in
+                try await body(entry.client.keyspace(keyspace), context)
+            }
+        } catch {
+            return Response(error, id: id)
+        }
+    }
+
+    /// Runs `body` with the context of a request.
+    ///
+    /// - Parameter write: the write that `key` stands for; nil for a read.
+    func run<Answer>(
+        _ write: @autoclosure () -> Operation?, once key: IdempotencyKey?, of principal: String,
+        at moment: ClusterMoment, trace: TraceContext = .none,
+        _ body: (CallContext) async throws(TenonError) -> Answer
+    ) async throws(TenonError) -> Answer {
+        func attempt(_ session: Session?) async throws(TenonError) -> Answer {
             let context = CallContext(
                 session: session, trace: trace, readBytesMax: Gateway.readBytesMax,
                 claim: AnswerPool.Claim(on: answers))
             defer { context.claim?.releaseAll() }
-            return try await body(entry.client.keyspace(keyspace), context)
+            return try await body(context)
         }
-        do throws(TenonError) {
-            guard let key, let write = write() else { return try await attempt(nil) }
-            return try await key.run(write, of: request.visitor.name, at: moment, attempt)
-        } catch {
-            return Response(error, id: id)
-        }
+        guard let key, let write = write() else { return try await attempt(nil) }
+        return try await key.run(write, of: principal, at: moment, attempt)
     }
 
     private static func idempotencyKey(_ header: String) throws(Response) -> IdempotencyKey {
@@ -165,10 +189,16 @@ struct Gateway: Sendable {
                 ])
         default: json = try body(of: request)
         }
+        return try call(of: json, on: request.resource)
+    }
+
+    static func call(of json: JSON, on resource: Resource, defaultTimeout: Duration? = nil)
+        throws(Response) -> JSONRequest
+    {
         do {
-            return try JSONRequest(json)
+            return try JSONRequest(json, defaultTimeout: defaultTimeout)
         } catch {
-            guard hasFaultBeyondSchema(json, of: request) else {
+            guard hasFaultBeyondSchema(json, on: resource) else {
                 throw .malformed(error.description)
             }
             throw Response(.unprocessableEntity, error: "invalid", error.description)
@@ -190,7 +220,8 @@ struct Gateway: Sendable {
 
     /// Whether a request has a fault that the OpenAPI file cannot describe: a forged page token, or
     /// parameters that exclude each other. The status 400 is only for violations of that file.
-    private static func hasFaultBeyondSchema(_ json: JSON, of request: AdmittedRequest) -> Bool {
+    private static func hasFaultBeyondSchema(_ json: JSON, on resource: Resource) -> Bool {
+        if JSONRequest.usesRecords(json) { return true }
         if case .string(let page) = json["page"], (try? AnswerJSON.token(page)) == nil {
             return true
         }
@@ -199,13 +230,13 @@ struct Gateway: Sendable {
             return true
         }
         let given = ["prefix", "from", "to"].map { json[$0] ?? json[$0 + "64"] != nil }
-        return request.resource != .operation && given[0] && (given[1] || given[2])
+        return resource != .operation && given[0] && (given[1] || given[2])
     }
 
     /// Returns the JSON in the body of a request.
-    static func content(of request: AdmittedRequest) throws(Response) -> JSON {
+    static func content(of body: [UInt8]) throws(Response) -> JSON {
         do {
-            return try JSONParser.parse(request.body[...], valuesMax: valuesMax)
+            return try JSONParser.parse(body[...], valuesMax: valuesMax)
         } catch {
             throw .malformed("the body is not JSON: \(error)")
         }
@@ -217,7 +248,7 @@ struct Gateway: Sendable {
         else {
             throw .malformed("this path takes a condition in the body, not in a header")
         }
-        return try content(of: request)
+        return try content(of: request.body)
     }
 
     private static func members(ofKeyRequest request: AdmittedRequest) throws(Response)
@@ -253,11 +284,11 @@ struct Gateway: Sendable {
 
 extension IdempotencyKey {
     /// Runs a write at a node, whose own clock may be the wrong one.
-    func run(
+    func run<Answer>(
         _ write: Operation, of principal: String, at moment: ClusterMoment,
-        _ attempt: (Session) async throws(TenonError) -> Response
-    ) async throws(TenonError) -> Response {
-        guard moment.isAgreed || !isAhead(of: moment.time) else { return .starting }
+        _ attempt: (Session) async throws(TenonError) -> Answer
+    ) async throws(TenonError) -> Answer {
+        guard moment.isAgreed || !isAhead(of: moment.time) else { throw .starting }
         return try await run(write, of: principal, at: moment.time, attempt)
     }
 }

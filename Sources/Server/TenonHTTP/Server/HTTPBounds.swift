@@ -88,6 +88,12 @@ struct HTTPBounds {
         return true
     }
 
+    /// Counts the bytes of a frame, unless they are many and do not fit.
+    mutating func reserve(frame count: Int) -> Bool {
+        guard count > Self.smallAnswerBytes else { return reserve(answer: count) }
+        return reserve(body: count)
+    }
+
     /// Changes the size of the body of a connection's watch from `held` to `count`, unless it does
     /// not fit.
     mutating func resize(watchBody held: inout Int, to count: Int) -> Bool {

@@ -1,6 +1,7 @@
 import NIOCore
 import NIOHTTP1
 import TenonCore
+import TenonOperations
 import TenonSecurity
 import TenonText
 
@@ -10,10 +11,13 @@ import TenonText
 ///       └──────────────┴── a refusal before the end of a body ──▶ closing
 ///
 /// Each phase has a deadline, except `running`, whose calls have timeouts of their own. A watch
-/// stays in `running` while its ``EventStream`` sends.
+/// stays in `running` while its ``EventStream`` sends. After an upgrade, a ``FrameConnection`` takes
+/// the channel over.
 ///
 /// `@unchecked Sendable`: only the server's loop uses a connection. Tasks just carry it back there.
-final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked Sendable {
+final class HTTPConnection: ChannelInboundHandler, RemovableChannelHandler, RequestConsumer,
+    @unchecked Sendable
+{
     typealias InboundIn = HTTPServerRequestPart
     typealias OutboundOut = HTTPServerResponsePart
 
@@ -249,11 +253,46 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
     /// Takes the result of the running request.
     func finish(_ work: HTTPBounds.Work, with response: Response) {
         waitingTask = nil
+        if let client = response.frameClient { return upgrade(with: response, to: client) }
         guard let stream = stream.take(), stream.hasBegun else {
             return send(response, ending: work)
         }
         releaseBody()
         awaitTransfer(stream.end(with: response), of: 0, ending: work)
+    }
+
+    /// Sends the answer to an upgrade, and replaces the handlers of HTTP.
+    private func upgrade(with response: Response, to client: GatewayClients.Entry) {
+        guard let context, let reader, !reader.hasInput, keepsAlive,
+            let admitted = try? request?.get()
+        else {
+            client.giveBack()
+            keepsAlive = false
+            return send(
+                .malformed("send frames only after the answer to the upgrade"), ending: .data)
+        }
+        server.bounds.end(.data)
+        let frames = FrameConnection(
+            number, of: server, using: client, as: admitted.visitor.name, deadline
+        ) { [self] () throws(Response) in
+            _ = try server.site.gatekeeper.admit(
+                admitted.head.headers, needing: .token, on: transport,
+                at: server.site.observer.time,
+                after: &admission)
+        }
+        let head = server.issue(response, keepsAlive: true)
+        context.writeAndFlush(wrapOutboundOut(.head(head)), promise: nil)
+        let pipeline = context.pipeline.syncOperations
+        do {
+            try pipeline.addHandler(frames)
+            pipeline.removeHandler(
+                try pipeline.handler(type: HTTPResponseEncoder.self), promise: nil)
+            pipeline.removeHandler(reader, promise: nil)
+            pipeline.removeHandler(self, promise: nil)
+        } catch {
+            context.close(promise: nil)
+        }
+        releaseBody()
     }
 
     /// Sends an answer. `work` counts as running until the answer has left or is dropped.
@@ -300,16 +339,4 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
         if isLast { context.close(mode: .output, promise: nil) }
         reader?.beginNextRequest()
     }
-}
-
-extension Response {
-    /// Replaces a large answer while other clients do not read theirs. The answer may belong to a
-    /// write that has run.
-    fileprivate static let withheld = Response(
-        .gatewayTimeout,
-        json: [
-            "ok": false, "error": "overloaded", "outcome": "unknown",
-            "message":
-                "the answer does not fit beside unread answers: repeat a read, or repeat a write with its Idempotency-Key",
-        ])
 }

@@ -22,10 +22,10 @@ package final class HTTPServer: @unchecked Sendable {
         package init() {}
     }
 
-    /// The event loop of all connections.
+    /// The event loop of all connections, and of the clients for their frames.
     package let loop = MultiThreadedEventLoopGroup(numberOfThreads: 1).next()
-    /// The event loop of the node's own clients. They read files, which must not stop a health
-    /// check.
+    /// The event loop of the node's other clients. It also creates all clients, because they read
+    /// files, which must not stop a health check.
     package let clientLoop = MultiThreadedEventLoopGroup(numberOfThreads: 1).next()
     /// Runs the requests for data on ``clientLoop``. That loop then reads no further values while
     /// it turns earlier values into JSON, so values cannot pile up.
@@ -52,11 +52,13 @@ package final class HTTPServer: @unchecked Sendable {
         readBytesMax: Int = 64 << 20, deadlines: Deadlines = Deadlines()
     ) {
         gatewayExecutor = LoopExecutor(clientLoop)
-        let clients = GatewayClients(
-            node.endpoint, node.configuration, atMost: max(1, connectionsMax / 4), on: clientLoop)
-        site = Site(
-            observer: observer, gatekeeper: gatekeeper,
-            gateway: Gateway(clients: clients, answerBytesMax: readBytesMax))
+        let clients = [clientLoop, loop].map {
+            GatewayClients(
+                node.endpoint, node.configuration, atMost: max(1, connectionsMax / 4), on: $0)
+        }
+        let gateway = Gateway(
+            clients: clients[0], frameClients: clients[1], answerBytesMax: readBytesMax)
+        site = Site(observer: observer, gatekeeper: gatekeeper, gateway: gateway)
         bounds = HTTPBounds(connectionsMax: connectionsMax)
         turns = TurnQueue(on: loop)
         requests = Handover(from: loop, to: clientLoop)
@@ -95,6 +97,7 @@ package final class HTTPServer: @unchecked Sendable {
     package func shutdown() async {
         listener.withLock { $0 }?.close(promise: nil)
         await site.gateway.clients.shutdown()
+        await site.gateway.frameClients.shutdown()
         loop.execute { for channel in self.channels.values { channel.close(promise: nil) } }
     }
 
@@ -146,9 +149,11 @@ package final class HTTPServer: @unchecked Sendable {
 
     /// Counts an answer, and returns its head.
     func issue(_ response: Response, keepsAlive: Bool) -> HTTPResponseHead {
-        count { $0.answers[response.status.code, default: 0] += 1 }
+        countAnswer(status: response.status.code)
         return heads.head(of: response, keepsAlive: keepsAlive, at: site.observer.moment)
     }
+
+    func countAnswer(status: UInt) { count { $0.answers[status, default: 0] += 1 } }
 
     /// Lets `change` update the figures.
     private func count(_ change: (inout ServerFigures.HTTP) -> Void) {

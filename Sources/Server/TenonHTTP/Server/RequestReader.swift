@@ -16,7 +16,7 @@ protocol RequestConsumer: AnyObject {
 /// NIO's own pipeline has no bound for memory. It parses all requests that a client sends ahead,
 /// and it collects bytes without parsing them after a header `Upgrade`. Here, the next request
 /// then gets a new parser, and later requests wait as bytes that ``HTTPBounds`` counts.
-final class RequestReader: ChannelDuplexHandler {
+final class RequestReader: ChannelDuplexHandler, RemovableChannelHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundIn = NIOAny
 

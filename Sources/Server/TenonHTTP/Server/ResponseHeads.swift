@@ -33,8 +33,12 @@ struct ResponseHeads {
             common = Self.commonHeaders(at: start)
         }
         var headers = common
-        headers.add(name: "Content-Type", value: response.type)
         headers.add(contentsOf: response.headers)
+        guard response.status != .switchingProtocols else {
+            headers.add(name: "Connection", value: "Upgrade")
+            return HTTPResponseHead(version: .http1_1, status: response.status, headers: headers)
+        }
+        headers.add(name: "Content-Type", value: response.type)
         if let version = response.version {
             headers.add(name: "ETag", value: "\"\(version.rawValue)\"")
         }

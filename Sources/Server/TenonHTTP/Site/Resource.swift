@@ -11,6 +11,8 @@ enum Resource: Hashable, Sendable {
     case key(keyspace: String, Bytes)
     case scan(keyspace: String)
     case operation
+    /// The upgrade of a connection to frames.
+    case frames
     case watch(keyspace: String)
     case lock(keyspace: String, Bytes)
 
@@ -41,6 +43,7 @@ enum Resource: Hashable, Sendable {
     private static let fixed: [Substring: Resource] = [
         "/": .redirection(to: "/console"), "/console/": .redirection(to: "/console"),
         "/health/live": .live, "/health/ready": .ready, "/v1/op": .operation,
+        "/v1/frames": .frames,
         "/v1/openapi.json": .file(name: "openapi.json"), "/console": .file(name: "console.html"),
         "/console/runbooks": .file(name: "runbooks.html"),
     ]
@@ -102,6 +105,7 @@ enum Resource: Hashable, Sendable {
         switch self {
         case .key: [.GET, .HEAD, .PUT, .DELETE]
         case .operation: [.POST]
+        case .frames: [.GET]
         case .watch: [.GET, .POST]
         case .lock: [.POST, .PUT, .DELETE]
         default: [.GET, .HEAD]
@@ -113,15 +117,14 @@ enum Resource: Hashable, Sendable {
         case .live, .ready: .nothing
         case .file, .redirection: .transport
         case .observation: .duty
-        case .key, .scan, .operation, .watch, .lock: .token
+        case .key, .scan, .operation, .frames, .watch, .lock: .token
         }
     }
 
-    /// Returns the largest body of a request, in bytes. The largest transaction has a third more
-    /// bytes in base64.
+    /// Returns the largest body of a request, in bytes.
     func bodyBytesMax(for method: HTTPMethod) -> Int {
         switch (self, method) {
-        case (.operation, _): Limits.transactionBytesMax * 3 / 2
+        case (.operation, _): FrameReader.lengthMax
         case (.key, .PUT), (.watch, .POST): Limits.valueBytesMax
         default: 0
         }

@@ -12,6 +12,8 @@ struct Response: Error, Sendable {
     let body: Bytes
     /// The version for the header `ETag`.
     var version: Version?
+    /// The client for the frames that follow this answer; nil if the connection keeps to HTTP.
+    var frameClient: GatewayClients.Entry?
     /// The further headers. They never contain text of a request.
     private(set) var headers = HTTPHeaders()
 
@@ -65,9 +67,16 @@ struct Response: Error, Sendable {
         Response(.serviceUnavailable, error: "overloaded", message + ": try again in a second")
     }
 
-    static let starting = Response(
-        .serviceUnavailable, error: "unavailable",
-        "the node is starting: try again, or ask another node")
+    static let alive = Response(json: ["ok": true])
+    static let starting = Response(TenonError.starting)
+
+    /// Replaces a large answer while other clients do not read theirs. The answer may belong to a
+    /// write that has run.
+    static let withheld = Response(
+        TenonError(
+            .overloaded, .unknown,
+            "the answer does not fit beside unread answers: repeat a read, or repeat a write with its "
+                + "Idempotency-Key"))
 
     /// Returns this answer with another header.
     func with(_ name: String, _ value: String) -> Response {
@@ -79,6 +88,9 @@ struct Response: Error, Sendable {
 }
 
 extension TenonError {
+    static let starting = TenonError(
+        .unavailable, .notApplied, "the node is starting: try again, or ask another node")
+
     /// The status of the answer. Only 409 and 504 mean that a write may have happened.
     var status: HTTPResponseStatus {
         if kind == .sessionExpired { return .conflict }
@@ -88,7 +100,7 @@ extension TenonError {
         case .denied: .forbidden
         case .historyGone: .gone
         case .tooLarge: .payloadTooLarge
-        case .invalid: .unprocessableEntity
+        case .invalid, .malformedValue, .notUnique, .keyReused: .unprocessableEntity
         case .overloaded, .conflict: .tooManyRequests
         case .diskFull, .quotaExceeded: .insufficientStorage
         default: .serviceUnavailable

@@ -79,19 +79,19 @@ struct Site: Sendable {
         switch request.resource {
         case .live:
             observer.isLive
-                ? Response(json: ["ok": true])
+                ? .alive
                 : Response(
                     .serviceUnavailable, error: "unavailable",
                     "the node's event loop has not run for 10 s: restart the node")
         case .ready: readiness(observer.unreadyReasons)
         case .file(let name): SiteFile.response(name)
         case .redirection(let path): Response(.found, type: "text/plain", []).with("Location", path)
-        case .observation, .key, .scan, .operation, .watch, .lock: nil
+        case .observation, .key, .scan, .operation, .frames, .watch, .lock: nil
         }
     }
 
     private func readiness(_ reasons: [String]) -> Response {
-        guard !reasons.isEmpty else { return Response(json: ["ok": true]) }
+        guard !reasons.isEmpty else { return .alive }
         return Response(.serviceUnavailable, error: "unavailable", reasons.joined(separator: "; "))
     }
 

@@ -8,10 +8,13 @@ package struct ClusterMoment: Hashable, Sendable {
     package var isAgreed: Bool
     /// The epoch of the node; nil while the node reads its data folder.
     package var epoch: Epoch?
+    /// The number of the node; nil while the node reads its data folder.
+    package var node: NodeID?
 
-    package init(time: WallTime, isAgreed: Bool = true, epoch: Epoch? = nil) {
+    package init(time: WallTime, isAgreed: Bool = true, epoch: Epoch? = nil, node: NodeID? = nil) {
         self.time = time
         self.isAgreed = isAgreed
         self.epoch = epoch
+        self.node = node
     }
 }

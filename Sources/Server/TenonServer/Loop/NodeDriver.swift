@@ -29,7 +29,7 @@ final class NodeDriver: @unchecked Sendable {
     private let logThread: LogThread
     private let jobThreads: JobThreads
 
-    private var clients: [ConnectionID: Socket] = [:]
+    private var clients: [ConnectionID: any ClientLine] = [:]
     private var peerLinks: [PeerLinkKey: PeerDialer] = [:]
     /// The newest link of each kind that a peer made to this node.
     private var inboundPeers: [PeerLinkKey: Socket] = [:]
@@ -123,13 +123,15 @@ final class NodeDriver: @unchecked Sendable {
         if healthRounds.beginIfDue(now: now) {
             let moment = ClusterMoment(
                 time: node.clusterTime ?? ownTime, isAgreed: node.clusterTime != nil,
-                epoch: node.identity.epoch)
+                epoch: node.identity.epoch, node: node.id)
             monitoring.observer.pulse(unreadyReasons: node.unreadyReasons(now: now), at: moment) {
                 clock.now.since(began)
             }
         }
         if backlogRounds.beginIfDue(now: now) { reportBacklogs(now: now) }
-        if let percent = processor.measureIfDue(now: now) { node.observe(busyPercent: percent) }
+        if let percent = processor.measureIfDue(now: now) {
+            node.observe(busyPercent: percent, milliCores: processor.usableMilliCores)
+        }
         if node.wantsAnotherTurn { wantTurn() } else { setTimer(now: now) }
     }
 
@@ -314,7 +316,7 @@ final class NodeDriver: @unchecked Sendable {
         return peerLinks[PeerLinkKey(node: member, stream: .consensus)]?.provenAddress
     }
 
-    func clientOpened(_ socket: Socket, hello: ClientHello, as credential: Credential)
+    func clientOpened(_ socket: any ClientLine, hello: ClientHello, as credential: Credential)
         -> ConnectionID
     {
         loop.preconditionInEventLoop()
@@ -356,7 +358,7 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     /// Tells the node that answers have left, so that the client's reads can continue.
-    func clientRead(_ connection: ConnectionID, _ socket: Socket) {
+    func clientRead(_ connection: ConnectionID, _ socket: any ClientLine) {
         node.clientUnread(connection, bytes: socket.backlogBytes, now: clock.now)
         if node.wantsAnotherTurn { wantTurn() }
     }

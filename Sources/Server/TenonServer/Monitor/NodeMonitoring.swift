@@ -23,6 +23,7 @@ final class NodeMonitoring: Sendable {
     let observer: NodeObserver
     let gatekeeper: Gatekeeper
     private let http: HTTPServer
+    private let localPort: LocalPort
     private let logger: Logger
     private let machine: MachineFigures
     private let ballast: Ballast?
@@ -60,8 +61,11 @@ final class NodeMonitoring: Sendable {
         configuration.isInsecure = certificates == nil
         configuration.certificateTime = { [observer] in observer.time }
         let endpoint = try Endpoint("\(settings.listen)")
+        localPort = LocalPort(settings.listens + settings.advertisedAddresses)
+        var ofGateway = configuration
+        ofGateway.localNode = localPort
         http = HTTPServer(
-            observer, gatekeeper, node: (endpoint, configuration),
+            observer, gatekeeper, node: (endpoint, ofGateway),
             connectionsMax: min(1_024, descriptors / 16),
             readBytesMax: settings.memory.httpReadBytes)
         client = try TenonClient(
@@ -100,12 +104,14 @@ final class NodeMonitoring: Sendable {
             read: { await driver.reading() }, figures: { self.currentFigures(of: driver) },
             client: client)
         observer.attach(source)
+        localPort.serve(driver)
         measureMachine(for: driver)
         ticker.withLock { $0 = Task { while true { try await self.tick(driver) } } }
     }
 
     func shutdown() async {
         ticker.withLock { $0 }?.cancel()
+        localPort.serve(nil)
         await http.shutdown()
         await client.shutdown()
     }

@@ -15,7 +15,7 @@ protocol SocketOwner: AnyObject, Sendable {
 ///                            ◀─ commands ─
 ///
 /// `@unchecked Sendable`: only the node's event loop uses the variables.
-final class Socket: @unchecked Sendable {
+final class Socket: ClientLine, @unchecked Sendable {
     /// The events of a connection, in order. The first is `opened`, and the last is `closed`.
     enum Event: Sendable {
         case opened
@@ -75,7 +75,10 @@ final class Socket: @unchecked Sendable {
 
     /// Closes the connection. The owner gets `closed` at once, and no frame that is still on its
     /// way from the I/O thread (Rule I2).
-    func close(after lastBytes: [UInt8]? = nil) {
+    func close() { close(after: nil) }
+
+    /// Closes the connection like ``close()``, after its last bytes.
+    func close(after lastBytes: [UInt8]?) {
         order(.close(lastBytes: lastBytes))
         handle(.closed)
     }
