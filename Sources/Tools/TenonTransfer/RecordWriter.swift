@@ -1,13 +1,20 @@
+internal import TenonCore
 internal import TenonText
 
 /// Writes the records of an export. Each format holds all bytes, and lifetimes.
 package struct RecordWriter {
     private let format: TransferFormat
+    private let omitsKeys: Bool
     private var isFirst = true
     /// The number of TSV lines with more than two cells.
     private var widenedLines = 0
 
-    package init(_ format: TransferFormat) { self.format = format }
+    /// - Parameter omitsKeys: whether the values are the records of a table, which contain their
+    ///   IDs. They must be JSON on one line, and so must the format.
+    package init(_ format: TransferFormat, omitsKeys: Bool = false) {
+        self.format = format
+        self.omitsKeys = omitsKeys
+    }
 
     /// The bytes before the first record.
     package var opening: [UInt8] {
@@ -35,18 +42,19 @@ package struct RecordWriter {
         case .tsv:
             if TabSeparated.write(record, to: &output) { widenedLines += 1 }
         case .ndjson:
-            object(of: record).write(to: &output)
+            writeObject(of: record, to: &output)
             output.append(.lineFeed)
         case .json:
             output += (isFirst ? "\n" : ",\n").utf8
-            object(of: record).write(to: &output)
+            writeObject(of: record, to: &output)
         }
         isFirst = false
     }
 
-    private func object(of record: TransferRecord) -> JSON {
+    private func writeObject(of record: TransferRecord, to output: inout [UInt8]) {
+        guard !omitsKeys else { return output += record.value.array }
         var members = [JSON.Member("key", bytes: record.key), .init("value", bytes: record.value)]
         if let time = record.expiryText { members.append(.init("expiresAt", .string(time))) }
-        return .object(members)
+        JSON.object(members).write(to: &output)
     }
 }

@@ -66,7 +66,9 @@ struct Pipe: AsyncParsableCommand {
                 running += 1
                 switch request {
                 case .call(let call):
-                    group.addTask { try await output.write(call.answer(client), id: id) }
+                    group.addTask(executorPreference: client.taskExecutor) {
+                        try await output.write(call.answer(client), id: id)
+                    }
                 case .watch(let watch, let name):
                     let start = watches.start(watch, id: name)
                     group.addTask { _ = await start.value }

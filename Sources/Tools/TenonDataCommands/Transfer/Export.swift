@@ -21,6 +21,7 @@ struct Export: AsyncParsableCommand {
             EXAMPLES
               tenon export > accounts.ndjson
               tenon export --format csv --prefix account/ > accounts.csv
+              tenon export --table account > accounts.ndjson
               tenon export --pseudonymize name,owner.iban --pseudonym-secret secret.txt
             """)
 
@@ -31,13 +32,23 @@ struct Export: AsyncParsableCommand {
     var noLifetimes = false
     @Option(help: "Export only keys with this prefix.")
     var prefix: String?
+    @Option(help: "Export the records of this table as JSON, without keys and index entries.")
+    var table: String?
     @OptionGroup var form: KeyForm
     @Option(help: .moment("Export the values that were current"))
     var at: MomentOption?
     @OptionGroup var pseudonyms: PseudonymOptions
 
+    func validate() throws {
+        try require(
+            table == nil || prefix == nil && [.ndjson, .json].contains(format),
+            "Use --table without --prefix, and with the format ndjson or json.")
+    }
+
     func run() async throws {
-        let range = try prefix.map { try form.key($0, "prefix").prefixRange } ?? ScanRange()
+        let range =
+            try table.map { TableRules.records(ofTable: $0).prefixRange }
+            ?? prefix.map { try form.key($0, "prefix").prefixRange } ?? ScanRange()
         try await options.withKeyspace(defaultTimeout: .seconds(30)) { keyspace in
             let watch = Stopwatch()
             let version: Version
@@ -73,6 +84,17 @@ struct Export: AsyncParsableCommand {
         }
     }
 
+    /// Returns the record of a table as JSON on one line.
+    private static func line(of record: Bytes, at key: Bytes) throws -> Bytes {
+        guard let json = try? JSONParser.parse(record.array[...]) else {
+            let name = (try? TupleKey(bytes: key).description) ?? "\(key)"
+            throw TenonError(
+                .malformedValue, .notApplied,
+                "\(name) is not JSON: delete it, or export with --prefix")
+        }
+        return Bytes(json.bytes)
+    }
+
     /// Returns the error of an export that has lost its history on the way.
     private static func incomplete(after error: TenonError) -> TenonError {
         TenonError(
@@ -93,9 +115,10 @@ struct Export: AsyncParsableCommand {
             let seconds = JSON.decimal(watch.seconds, digits: 3).text
             Console.note("read \(read) written \(read) skipped 0 refused 0 seconds \(seconds)")
         }
-        var writer = RecordWriter(format)
+        var writer = RecordWriter(format, omitsKeys: table != nil)
         var lifetimes =
-            noLifetimes ? nil : ExportLifetimes(of: range, at: version, in: keyspace)
+            noLifetimes || table != nil
+            ? nil : ExportLifetimes(of: range, at: version, in: keyspace)
         try await output.write(writer.opening)
         var lines: [UInt8] = []
         while let page = try await pages.next() {
@@ -104,6 +127,7 @@ struct Export: AsyncParsableCommand {
                 var record = TransferRecord(key: item.key, value: item.value.bytes)
                 record.expiresAt = try await lifetimes?.expiry(of: item)
                 try disguise?(&record)
+                if table != nil { record.value = try Export.line(of: record.value, at: item.key) }
                 if format == .csv, Console.showsResults {
                     // Only CSV has no escape for a line feed.
                     record.key = Bytes(TerminalText.field(record.key))
@@ -118,6 +142,7 @@ struct Export: AsyncParsableCommand {
         }
         try await output.write(writer.closing)
         try await output.flush()
+        if let table, read == 0 { Console.note("note: the table \"\(table)\" has no records") }
         if let warning = writer.warning { Console.note("warning: \(warning)") }
     }
 }

@@ -25,11 +25,18 @@ struct Import: AsyncParsableCommand {
             EXAMPLES
               tenon import accounts.csv --key id --dry-run
               tenon import accounts.csv --key id --value balance --encoding gb18030
+              tenon import accounts.ndjson --table account --key id
               tenon export | tenon import - --endpoints other:7501
             """)
 
     @OptionGroup var options: KeyspaceOptions
     @OptionGroup var form: FileOptions
+    @Option(
+        help: """
+            Store each record in this table, with its index entries. --key names the field of the \
+            ID (default: id). The table can also be described as JSON.
+            """)
+    var table: String?
     @Flag(help: "Check the whole file, and print the first ten records. This needs no cluster.")
     var dryRun = false
     @Flag(help: "Skip lines that are invalid or too large, and continue. Fails if all lines are.")
@@ -45,6 +52,10 @@ struct Import: AsyncParsableCommand {
 
     func validate() throws {
         try require((1...1_000_000).contains(inFlight), "--in-flight must be from 1 to 1000000.")
+        try require(
+            table == nil
+                || form.key.count <= 1 && form.value == nil && !form.members && !form.appendLine,
+            "Use --table with at most one --key, and without --value, --members and --append-line.")
         try require(!replace || !ifAbsent, "Use either --replace or --if-absent.")
         try require(
             replace || dryRun || !form.accept.contains(.repeatedKeys),
@@ -66,8 +77,10 @@ struct Import: AsyncParsableCommand {
             // skip every record as invalid.
             _ = try await keyspace.read(Bytes(), staleness: .any)
             let isHeld = try await keyspace.isUnderLegalHold()
+            var table = try namedTable()
+            try await table?.study(in: keyspace)
             let target = ImportTarget(
-                keyspace, rule: replace ? .replace : ifAbsent ? .keep : .refuse,
+                keyspace, table: table, rule: replace ? .replace : ifAbsent ? .keep : .refuse,
                 clusterTime: try await $0.wallTime())
             try await write(to: target, expiringAt: isHeld ? nil : target.start)
         }
@@ -77,7 +90,8 @@ struct Import: AsyncParsableCommand {
         let watch = Stopwatch()
         let checked = isRegularFile ? try await check(against: target, expiringAt: now) : nil
         var job = ImportJob(
-            try source(checked == nil ? .stream : .afterCheck, now), target: target,
+            try source(checked == nil ? .stream : .afterCheck, into: target.table, now),
+            target: target,
             skipsBad: skipBad, inFlightMax: inFlight)
         defer { job.report(seconds: watch.seconds) }
         do {
@@ -95,14 +109,23 @@ struct Import: AsyncParsableCommand {
         return unsafe file != "-" && stat(file, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
     }
 
-    private func source(_ pass: ImportSource.Pass, _ now: WallTime?) throws -> ImportSource {
-        try ImportSource(form.reading(file), pass: pass, skipsBad: skipBad, now: now)
+    private func namedTable() throws -> ImportTable? {
+        try table.map { try ImportTable($0, key: form.key.first) }
+    }
+
+    private func source(_ pass: ImportSource.Pass, into table: ImportTable?, _ now: WallTime?)
+        throws
+        -> ImportSource
+    {
+        var reading = form.reading(file)
+        reading.key = table?.keyColumn ?? reading.key
+        return try ImportSource(reading, into: table, pass: pass, skipsBad: skipBad, now: now)
     }
 
     /// Reads the whole file without a write, and returns the number of its records.
     private func check(against target: ImportTarget, expiringAt now: WallTime?) async throws -> Int
     {
-        var source = try source(.check, now)
+        var source = try source(.check, into: target.table, now)
         var records: [ImportBatch.Record] = []
         var bytes = 0
         defer { Console.progressEnded() }
@@ -122,8 +145,8 @@ struct Import: AsyncParsableCommand {
 
     /// Checks the file without a cluster, so this machine's clock tells which records have expired.
     private func preview() async throws {
-        var source = try source(.check, .now)
-        var (writer, valid) = (RecordWriter(.ndjson), 0)
+        var source = try source(.check, into: try namedTable(), .now)
+        var (writer, valid) = (RecordWriter(.ndjson, omitsKeys: table != nil), 0)
         let output = TenonTerminal.OutputStream()
         while let record = try await source.next() {
             valid += 1

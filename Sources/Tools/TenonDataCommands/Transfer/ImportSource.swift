@@ -23,6 +23,7 @@ struct ImportSource {
     private let input: InputLines
     private let pass: Pass
     private let skipsBad: Bool
+    private let table: ImportTable?
     private let skipsExpired: Bool
     /// The time by which a record counts as expired; nil under a legal hold, which keeps them all.
     private let now: WallTime?
@@ -41,11 +42,14 @@ struct ImportSource {
     /// The number of rows that are invalid, have expired, or are notes.
     private(set) var skipped = 0
 
-    init(_ options: ReadOptions, pass: Pass, skipsBad: Bool, now: WallTime?) throws(InputError) {
+    init(
+        _ options: ReadOptions, into table: ImportTable?, pass: Pass, skipsBad: Bool, now: WallTime?
+    ) throws(InputError) {
         input = try InputLines(path: options.path)
         reader = RecordReader(options)
         skipsExpired = options.accepted.contains(.expired)
         keys = pass == .afterCheck || options.accepted.contains(.repeatedKeys) ? nil : SeenKeys()
+        self.table = table
         self.pass = pass
         self.skipsBad = skipsBad
         self.now = now
@@ -98,8 +102,14 @@ struct ImportSource {
         case .invalid(let problem, let line, let namesOption):
             read += 1
             try reject(line: line, problem, namesOption: namesOption)
-        case .record(let record, let line):
+        case .record(var record, let line):
             read += 1
+            do throws(InputError) {
+                record.key = try table?.key(of: record.value) ?? record.key
+            } catch {
+                try reject(line: line, error.description)
+                return nil
+            }
             guard try admits(record, line: line) else { return nil }
             return ImportBatch.Record(
                 key: record.key, value: record.value, line: line, expiresAt: record.expiresAt)
@@ -150,7 +160,7 @@ struct ImportSource {
         guard repeats <= Self.listedRepeatsMax else { return }
         try doubt(
             line: line,
-            "the key \(key) is also in line \(earlier); keep both with a further --key, or with "
+            "the key \(table == nil ? "\(key)" : "of this record") is also in line \(earlier); keep both with a further --key, or with "
                 + "--append-line in a table, or keep the later one with --accept repeated-keys "
                 + "--replace")
     }

@@ -33,11 +33,15 @@ struct ImportTarget: Sendable {
     let start: WallTime
     private let startedAt = ContinuousClock.now
     private let keyspace: Keyspace
+    let table: ImportTable?
     private let stored: StoredRecords
 
-    init(_ keyspace: Keyspace, rule: Rule, clusterTime: WallTime) {
+    init(_ keyspace: Keyspace, table: ImportTable? = nil, rule: Rule, clusterTime: WallTime) {
         self.keyspace = keyspace
-        stored = StoredRecords(in: keyspace)
+        self.table = table
+        stored = StoredRecords(in: keyspace) {
+            table == nil ? $0 == $1 : ImportTable.isSame($0, $1)
+        }
         self.rule = rule
         start = clusterTime
     }
@@ -53,7 +57,7 @@ struct ImportTarget: Sendable {
         guard rule == .refuse, !records.isEmpty else { return }
         for (record, match) in zip(records, try await stored.matches(of: records))
         where match == .other {
-            throw Self.refusal(of: record).inLine(record.line)
+            throw refusal(of: record).inLine(record.line)
         }
     }
 
@@ -80,6 +84,7 @@ struct ImportTarget: Sendable {
 
     /// Writes the records, and removes each one whose result is in `ended`.
     private func write(_ rest: inout [Record], _ ended: inout Ended) async throws(TenonError) {
+        if let table { return try await write(&rest, to: table, &ended) }
         guard rule != .replace else {
             try await keyspace.putMany(rest.pairs, lifetimes: rest.lifetimes(at: now), pace: pace)
             ended.written += exchange(&rest, with: []).count
@@ -94,7 +99,7 @@ struct ImportTarget: Sendable {
             guard !rest.isEmpty else { return }
             let found = Array(zip(rest, try await stored.matches(of: rest)))
             if rule == .refuse, let (record, _) = found.first(where: { $1 == .other }) {
-                return ended.failures.append((record.line, Self.refusal(of: record)))
+                return ended.failures.append((record.line, refusal(of: record)))
             }
             // The other keys have lost their values since the write.
             rest = found.filter { $1 == .absent }.map(\.0)
@@ -108,10 +113,43 @@ struct ImportTarget: Sendable {
         throw TenonError(.conflict, .notApplied, "other clients keep changing the keys")
     }
 
-    private static func refusal(of record: Record) -> TenonError {
-        TenonError(
+    /// Writes records like ``write(_:_:)``. Fewer records share a transaction after an error, which
+    /// can come from one record, or from the number of their tablets.
+    private func write(_ rest: inout [Record], to table: ImportTable, _ ended: inout Ended)
+        async throws(TenonError)
+    {
+        var count = ImportTable.recordsPerCommit
+        while !rest.isEmpty {
+            let next = rest.prefix(count)
+            do throws(TenonError) {
+                let before = try await table.write(next, to: keyspace, replaces: rule == .replace)
+                for (record, value) in zip(next, before) { self.count(record, over: value, &ended) }
+                count = min(count + 1, ImportTable.recordsPerCommit)
+            } catch  where error.isOfARecord && next.count > 1 {
+                count = next.count / 2
+                continue
+            } catch  where error.isOfARecord {
+                ended.failures.append((rest[0].line, error))
+            }
+            rest.removeFirst(next.count)
+        }
+    }
+
+    /// Counts the record of a table, whose key had `value`.
+    private func count(_ record: Record, over value: StoredValue?, _ ended: inout Ended) {
+        switch (rule, value) {
+        case (.keep, .some): ended.kept += 1
+        case (.refuse, let value?) where !ImportTable.isSame(value.bytes, record.value):
+            ended.failures.append((record.line, refusal(of: record)))
+        default: ended.written += 1
+        }
+    }
+
+    private func refusal(of record: Record) -> TenonError {
+        let key = table.flatMap { _ in try? TupleKey(bytes: record.key).description }
+        return TenonError(
             .denied, .notApplied,
-            "the key \(record.key) already has another value: --replace overwrites such values, "
+            "the key \(key ?? "\(record.key)") already has another value: --replace overwrites such values, "
                 + "and --if-absent keeps them")
     }
 }
@@ -131,7 +169,7 @@ extension [ImportBatch.Record] {
 
 extension TenonError {
     /// Whether the error concerns only this record, so that other records can succeed.
-    var isOfARecord: Bool { kind == .tooLarge || kind == .invalid }
+    var isOfARecord: Bool { [.tooLarge, .invalid, .notUnique].contains(kind) }
 
     /// The same error, with the line of its record.
     func inLine(_ line: Int) -> TenonError {

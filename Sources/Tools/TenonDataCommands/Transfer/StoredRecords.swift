@@ -16,8 +16,10 @@ struct StoredRecords: Sendable {
     private static let laneKeysMin = 64
 
     private let keyspace: Keyspace
+    private let isSame: @Sendable (Bytes, Bytes) -> Bool
 
-    init(in keyspace: Keyspace) {
+    init(in keyspace: Keyspace, isSame: @escaping @Sendable (Bytes, Bytes) -> Bool) {
+        self.isSame = isSame
         self.keyspace = keyspace.with(
             CallContext(session: nil, trace: .none, readBytesMax: Limits.valueBytesMax))
     }
@@ -50,7 +52,7 @@ struct StoredRecords: Sendable {
             do throws(TenonError) {
                 let answers = try await keyspace.readEach(next.map(\.key))
                 matches += zip(next, answers).map { record, answer in
-                    answer.value.map { $0.bytes == record.value ? .equal : .other } ?? .absent
+                    answer.value.map { isSame($0.bytes, record.value) ? .equal : .other } ?? .absent
                 }
             } catch  where error.kind == .tooLarge && next.count > 1 {
                 count = next.count / 2
