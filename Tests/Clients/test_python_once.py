@@ -66,7 +66,7 @@ class Declines(PythonTest):
         for call in lambda: self.keys.once(self.order, 30, pay_both, keeps_decline=True), lambda: self.keys.add(wrong, 1):
             with self.assertRaisesRegex(tenon.MalformedValue, r"'wrong'\).*minor units") as caught:
                 call()
-            self.assertEqual(caught.exception.failed_key, tenon.pack(wrong))
+            self.assertIsNone(caught.exception.failed_key)
         self.assertIsNone(self.keys.get(self.order))
 
     def test_a_payment_takes_two_requests(self) -> None:

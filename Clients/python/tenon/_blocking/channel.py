@@ -82,7 +82,7 @@ class ThreadChannel(Channel[_ThreadCall]):
         while self._sending.acquire(False):
             self._is_congested = not self._send_all()
             self._sending.release()
-            if self._is_congested or not self._outbox:
+            if self._is_congested or self._error or not self._outbox:
                 return
 
     def _wait(self, call: _ThreadCall) -> None:

@@ -12,7 +12,7 @@ def added(key: bytes, item: Item | None, step: Json) -> Item | ConditionFailed |
     """Returns the result of an addition, or the error with which the cluster refuses it."""
     value = item.value if item else b"0"
     if not (_NUMBER.fullmatch(value) and INT_MIN <= int(value) <= INT_MAX):
-        return no_number(key, item)
+        return no_number(key)
     total = int(value) + step["amount"]
     return Item(key, b"%d" % total, 0) if step["min"] <= total <= step["max"] else out_of_bounds(key, item)
 
@@ -22,9 +22,7 @@ def out_of_bounds(key: bytes, current: Item | None) -> ConditionFailed:
     return ConditionFailed(f"the sum of {described(key)} would leave its bounds", failed_key=key, current=current)
 
 
-def no_number(key: bytes, current: Item | None) -> MalformedValue:
-    """Returns the error of an addition to a value such as 100.50. It must not look like too little money."""
+def no_number(key: bytes) -> MalformedValue:
+    """Returns the error of an addition to a value such as 100.50. It has no `failed_key`, unlike too little money."""
     problem = f"cannot add to {described(key)}, because its value is no whole number of 64 bits"
-    return MalformedValue(
-        f"{problem}: store money in whole minor units, such as cents", failed_key=key, current=current
-    )
+    return MalformedValue(f"{problem}: store money in whole minor units, such as cents")

@@ -160,7 +160,7 @@ class Run:
             if key in self._holders and (current is None or current.value != self._holders[key]):
                 raise LockLost(f"the lock {described(key)} has expired or was deleted", failed_key=key)
             if key in added and (error := self._view.replay(key, current)[1]):
-                error.current = current
+                error.current = current if error.failed_key else None
                 errors.append(error)
         # A business key can remember a failed bound for ever, so a wrong value goes first.
         if errors:

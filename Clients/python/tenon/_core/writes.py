@@ -41,7 +41,7 @@ async def add(
     try:
         answer = await _write(calls, key, addition_json(key, amount, bounds, expires_in, keep_expiry))
     except MalformedValue as refusal:
-        error = no_number(key, refusal.current)
+        error = no_number(key)
         error.outcome = refusal.outcome
         raise error from None
     return int(answer["value"])
