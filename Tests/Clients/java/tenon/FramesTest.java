@@ -56,7 +56,7 @@ final class FramesTest {
     first.behaviour = asked -> asked.answer(asked.key().repeat(Integer.parseInt(asked.key())));
     var pool = Executors.newFixedThreadPool(32);
     List<Callable<Object>> calls = IntStream.range(0, 1_000).mapToObj(number -> Executors.callable(() -> {
-      String key = Integer.toString(number % 10 == 0 ? 13_000 + number : number);
+      String key = Integer.toString(number % 50 == 0 ? 200_000 + number : number);
       assertEquals(key.repeat(Integer.parseInt(key)), text(keys, key));
     })).toList();
     for (Future<Object> call : pool.invokeAll(calls)) call.get();
@@ -147,9 +147,16 @@ final class FramesTest {
     connectAndHold();
     var read = keys.async().get("a");
     first.held.take().send(new byte[] {-1, -1, -1, -1});
-    first.held.take().send(FakeNode.frame(0, 401, 0, new byte[0], "{}".getBytes()));
-    first.behaviour = asked -> asked.answer("1");
-    assertTrue(read.join().isPresent());
+    first.held.take().answer("1");
+    assertEquals("1", read.join().get().text());
+    assertEquals(2, first.upgrades.get());
+  }
+
+  @Test void theErrorHasTheReasonForWhichTheNodeEndsItsConnections() {
+    byte[] end = FakeNode.frame(0, 401, 0, new byte[0], Bytes.of("{\"message\":\"revoked\"}").toArray());
+    first.behaviour = asked -> asked.send(end);
+    Keyspace hasty = keys.withTimeout(Duration.ofMillis(200));
+    await(() -> assertFails(Kind.UNAVAILABLE, () -> hasty.get("a")).getMessage().contains("revoked"));
   }
 
   @Test void aHintLeadsToTheLeaderUntilTheLeaderFails() {
