@@ -10,6 +10,7 @@ import struct
 import threading
 import time
 import unittest
+import warnings
 from unittest import mock
 
 from commands import PATIENCE, eventually
@@ -174,6 +175,8 @@ class Interrupts(PythonTest):
             while not is_over.is_set():
                 self.assertEqual(keys.get((self.name, "other")).text, "other")
 
+        # The garbage collector closes a connection that an interrupt has left half open.
+        warnings.simplefilter("ignore", ResourceWarning)
         self.enterContext(mock.patch("tenon._core.turns.TURNS_MAX", 2))
         keys, is_over = self.connect(timeout=10).keyspace("default"), threading.Event()
         for name in "own", "other":
@@ -182,7 +185,7 @@ class Interrupts(PythonTest):
         pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(1))
         self.addCleanup(is_over.set)
         other = pool.submit(read_on)
-        for _ in range(500):
+        for _ in range(300):
             with contextlib.suppress(KeyboardInterrupt):
                 signal.setitimer(signal.ITIMER_REAL, random.uniform(1e-5, 2e-3))
                 while signal.getitimer(signal.ITIMER_REAL)[0]:

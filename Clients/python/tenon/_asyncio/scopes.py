@@ -76,7 +76,7 @@ class AsyncTransaction(BaseTransaction):
         await tables.delete(self._run, table, ids)
 
     async def finish(self, job: Job[Any]) -> None:
-        """Deletes a job together with the other writes, so they happen exactly once. Raises `LockLost` if it is gone."""
+        """Deletes a job with the other writes, so they happen exactly once. Raises `LockLost` if it is gone."""
         await queues.finish(self._run, job)
 
 

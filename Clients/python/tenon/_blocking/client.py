@@ -119,7 +119,7 @@ class Keyspace(Reader):
         """Adds to a decimal number, and returns the sum. A key without a value counts as 0.
 
         The sum keeps the TTL of the value. `expires_in` counts for a value without one, or without `keep_expiry`.
-        Raises `ConditionFailed` if the sum would leave its bounds, and `MalformedValue` if the value is no whole number.
+        Raises `ConditionFailed` if the sum would leave its bounds, and `MalformedValue` for no whole number.
         """
         return finish(writes.add(self._calls, key, amount, (minimum, maximum), expires_in, keep_expiry))
 

@@ -76,7 +76,7 @@ class Transaction(BaseTransaction):
         finish(tables.delete(self._run, table, ids))
 
     def finish(self, job: Job[Any]) -> None:
-        """Deletes a job together with the other writes, so they happen exactly once. Raises `LockLost` if it is gone."""
+        """Deletes a job with the other writes, so they happen exactly once. Raises `LockLost` if it is gone."""
         finish(queues.finish(self._run, job))
 
 

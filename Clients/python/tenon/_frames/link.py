@@ -1,4 +1,4 @@
-"""The `Link` in frames: all attempts share one connection. Watches and locks use HTTP, and so does a refused upgrade."""
+"""The `Link` in frames: all attempts share one connection. Watches, locks and refused upgrades use HTTP."""
 
 import ssl
 import threading

@@ -34,7 +34,7 @@ def to_json(value: object) -> bytes:
 
 
 def request_json(request: object) -> bytes:
-    """Returns the text of a request. It must never change, because a stored receipt can have the digest of these bytes."""
+    """Returns the text of a request. It must never change, because stored receipts have its digest."""
     with contextlib.suppress(TypeError):
         return _plain_request(request)
     text = Writer(is_request=True).text(request, depth=0)
