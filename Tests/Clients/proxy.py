@@ -37,7 +37,8 @@ class Proxy:
 
     `fate` gets the first bytes of each answer and of each change of a watch, or the whole frame of an answer.
     It returns None to pass them on, or the last bytes that the client receives on this connection.
-    Among frames, the proxy turns a returned answer of HTTP into a frame, so made-up answers suit both transports.
+    Among frames, the proxy turns a returned answer of HTTP into a frame, and keeps the connection.
+    So made-up answers suit both transports.
 
     `requests` collects the bytes of all clients, and `frames` their frames. Requests for the epoch, which include
     pings, come at any time, so they are not collected, and `epoch_fate` gets their answers. Upgrades are only counted,
@@ -133,8 +134,10 @@ class Proxy:
                     node.sendall(frame)
                 elif (last := (self.epoch_fate if number in pings else self.fate)(frame)) is None:
                     client.sendall(self.rewrite(frame))
+                elif last.startswith(b"HTTP/1.1 "):
+                    client.sendall(as_frame(last, number))
                 else:
-                    client.sendall(as_frame(last, number) if last.startswith(b"HTTP/1.1 ") else last)
+                    client.sendall(last)
                     return
 
     def _note(self, frame: bytes, pings: set[int]) -> None:

@@ -17,7 +17,8 @@ class Certificates(OneNodeTest):
     @classmethod
     def setUpClass(cls) -> None:
         super().setUpClass()
-        cls.cluster.tenon("cert", "ca", "--ca", cls.cluster.folder / "other")
+        if not (cls.cluster.folder / "other").exists():
+            cls.cluster.tenon("cert", "ca", "--ca", cls.cluster.folder / "other")
         cls.valid, cls.foreign = (cls.cluster.folder / ca / "admin" for ca in ("certs", "other"))
 
     def demanding(self) -> Proxy:

@@ -97,6 +97,12 @@ class Frames(PythonTest):
         self.assertEqual({frame.kind for frame in proxy.frames}, {GET, PUT})
         self.assertEqual((keys.put(self.name, b"") > 0, keys.get(self.name).value, keys.get("absent")), (True, b"", None))
 
+    def test_a_scan_continues_over_several_frames(self) -> None:
+        self.keys.transaction(lambda tx: [tx.put((self.name, number), str(number)) for number in range(2500)])
+        for limit in None, 2200:
+            items = self.keys.scan(tenon.Range.prefix((self.name,)), limit=limit)
+            self.assertEqual([int(item.value) for item in items], list(range(limit or 2500)))
+
     def test_large_values_share_a_connection_with_tls(self) -> None:
         url = self.cluster.origins["n1"].replace("http:", "https:")
         keys = self.connect(url, ca=self.cluster.folder / "certs/admin/ca.pem").keyspace("default")

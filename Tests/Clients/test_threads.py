@@ -44,7 +44,7 @@ class Threads(OneNodeTest):
         def check(driver: Driver) -> None:
             proxies = self.proxy(), self.proxy()
             driver.connect(self.cluster, endpoints=[proxy.url for proxy in proxies])
-            self.assertIsInstance(driver.ask("lock", key=f"lock/{driver.name}", leaseMs=3_600_000, waitMs=0), str)
+            self.assertIsInstance(driver.ask("lock", key=f"{self.id()}/{driver.name}", leaseMs=3_600_000, waitMs=0), str)
             for _ in "unread", "waiting":
                 self.assertEqual(driver.ask("watch", prefix="quiet/"), "open")
             self.assertIsNone(driver.ask("next", closeClientAfterMs=100))

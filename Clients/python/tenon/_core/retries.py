@@ -4,7 +4,7 @@ import random
 from http import HTTPStatus
 from typing import NamedTuple
 
-from .._errors import Denied, Outcome, TenonError, Unavailable
+from .._errors import Denied, MalformedValue, Outcome, TenonError, Unavailable
 from .clock import Key
 from .link import Failure
 
@@ -49,7 +49,8 @@ class Retries:
         status = failure.status
         earlier = self._failures
         self._failures += 1
-        if status == HTTPStatus.PRECONDITION_FAILED:
+        # A tablet remembers an addition to no number like a failed condition.
+        if status == HTTPStatus.PRECONDITION_FAILED or (self.key and isinstance(failure.error, MalformedValue)):
             # This is also the outcome of all earlier attempts.
             self._is_in_doubt = failure.error.outcome is Outcome.UNKNOWN
             return None
