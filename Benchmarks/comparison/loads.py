@@ -71,3 +71,8 @@ LOADS = {
     "scans-16": Load("scan", calls=16),
 }
 DEFAULT_LOADS = [name for name in LOADS if name not in ("puts-5GB", "payments-large")]
+LIBRARY_WORKLOADS = ("get", "put", "scan", "closure", "payment")
+LIBRARY_LOADS = {f"{workload}s-{calls}": Load(workload, calls=calls)
+                 for workload in LIBRARY_WORKLOADS for calls in (1, 64)}
+LIBRARY_LOADS["gets-1-lease"] = LOADS["gets-1-lease"]
+LOADS |= LIBRARY_LOADS

@@ -9,15 +9,19 @@ import time
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import ExitStack, closing
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+import libraries
 import tables
-from loads import DEFAULT_LOADS, LARGE_MEGABYTES, LOADS, Load
+from libraries import LIBRARIES, Cluster, PostgresCluster, Program, TenonCluster
+from loads import DEFAULT_LOADS, LARGE_MEGABYTES, LIBRARY_LOADS, LOADS, Load
 from other_stores import Etcd, ZooKeeper
 from pipelined_stores import Postgres, Redis, Valkey
 from store import Failure, Figures, Store
+from tenon import TenonError
 from tenon_stores import Gateway, Tenon
 
 # The suffix of a name of Tenon, whether it uses TLS, and its executor.
@@ -26,10 +30,11 @@ OTHERS: dict[str, Callable[[Path, ExitStack], Store]] = {
     "gateway": Gateway, "valkey": Valkey, "postgres": Postgres, "etcd": Etcd,
     "zookeeper": ZooKeeper, "redis": Redis,
 }
-SYSTEMS = [*(program + setup for setup in SETUPS for program in ("tenon", "previous")), *OTHERS]
+SYSTEMS = [*(program + setup for setup in SETUPS for program in ("tenon", "previous")), *OTHERS,
+           *LIBRARIES]
 REPORTED = ("opsPerSecond", "seconds", "errors", "latencyMicros", "parts", "clientCpuSeconds",
             "serverCpuSeconds", "serverPeakMiB", "missedLeaders", "connections",
-            "hasCurrentClient", "tablets")
+            "hasCurrentClient", "tablets", "style")
 # The range of --large-mb. `tenon bench` adds up at most ten million accounts.
 LARGE_MEGABYTES_RANGE = range(10, 50_001)
 
@@ -57,13 +62,18 @@ def parse_options() -> Namespace:
     parser.add_argument("--seconds", type=positive, default=15)
     parser.add_argument("--rest", type=positive, default=0)
     parser.add_argument("--only", type=partial(names_of, SYSTEMS))
-    parser.add_argument("--loads", type=partial(names_of, LOADS), default=DEFAULT_LOADS)
+    parser.add_argument("--loads", type=partial(names_of, LOADS))
+    parser.add_argument("--libraries", action="store_true")
     parser.add_argument("--connections", type=int, choices=[1 << n for n in range(9)], default=1)
     parser.add_argument("--large-mb", type=positive, default=LARGE_MEGABYTES)
     parser.add_argument("--previous", default="")
     parser.add_argument("--report", default=os.devnull)
     parser.add_argument("--list-systems", action="store_true")
     options = parser.parse_args()
+    if options.libraries:
+        options.only = options.only or list(LIBRARIES)
+    has_libraries = any(name in LIBRARIES for name in options.only or [])
+    options.loads = options.loads or (list(LIBRARY_LOADS) if has_libraries else DEFAULT_LOADS)
     options.only = options.only or [
         "tenon-ordinary", *(["previous-ordinary"] if options.previous else []), "tenon",
         *(name for name in OTHERS if name != "gateway")]
@@ -78,11 +88,16 @@ def parse_options() -> Namespace:
     return options
 
 
-def make_store(system: str, previous: str, cleanup: ExitStack) -> Store:
-    """Returns a store with an empty folder. /tmp is no default, because it may be in memory."""
+def make_folder(cleanup: ExitStack) -> Path:
+    """Returns an empty folder. /tmp is no default, because it may be in memory."""
     parent = os.environ.get("TMPDIR") or Path(__file__).resolve().parents[2]
     temporary = TemporaryDirectory(prefix=".tenon-peers-", dir=parent)
-    folder = Path(cleanup.enter_context(temporary)).resolve()
+    return Path(cleanup.enter_context(temporary)).resolve()
+
+
+def make_store(system: str, previous: str, cleanup: ExitStack) -> Store:
+    """Returns a store with an empty folder."""
+    folder = make_folder(cleanup)
     if system in OTHERS:
         return OTHERS[system](folder, cleanup)
     name, dash, setup = system.partition("-")
@@ -90,11 +105,11 @@ def make_store(system: str, previous: str, cleanup: ExitStack) -> Store:
     return Tenon(folder, cleanup, program, *SETUPS[dash + setup])
 
 
-def schedule(options: Namespace) -> Iterator[tuple[int, str]]:
+def schedule(systems: list[str], rounds: int) -> Iterator[tuple[int, str]]:
     """Yields the round and the system of each turn under a load."""
-    for number in range(1, options.rounds + 1):
+    for number in range(1, rounds + 1):
         # The order alternates, so that a drift of the machine's speed favours no system.
-        for system in options.only if number % 2 else reversed(options.only):
+        for system in systems if number % 2 else reversed(systems):
             yield number, system
 
 
@@ -116,12 +131,22 @@ def start_store(system: str, load: Load, options: Namespace, cleanup: ExitStack)
     return store
 
 
+def finish_turn(name: str, system: str, figures: Figures) -> Figures:
+    """Prints the figures of a turn, and returns those for the report."""
+    if not figures["opsPerSecond"]:
+        raise Failure("no operation succeeded")
+    turn = {"load": name, "system": system, **{member: figures.get(member) for member in REPORTED}}
+    print(tables.describe(turn))
+    return turn
+
+
 def take_turns(name: str, options: Namespace, checked: set[str]) -> Generator[Figures, None, None]:
     """Yields the figures of each turn of a load. `checked` has the systems with a proven quorum."""
     load = LOADS[name].adjusted(options.connections, options.large_mb)
     stores: dict[str, Store | None] = {}
+    systems = [system for system in options.only if system not in LIBRARIES]
     with ExitStack() as after_load:
-        for number, system in schedule(options):
+        for number, system in schedule(systems, options.rounds):
             with ExitStack() as after_turn:
                 if not (load.is_large and system in stores):
                     cleanup = after_load if load.is_large else after_turn
@@ -130,11 +155,7 @@ def take_turns(name: str, options: Namespace, checked: set[str]) -> Generator[Fi
                     continue
                 print(f"round {number}, {name}, {system}: ", end="")
                 figures = {"connections": load.connections} | store.measure(load, options.seconds)
-                if not figures["opsPerSecond"]:
-                    raise Failure("no operation succeeded")
-                turn = {"load": name, "system": system,
-                        **{member: figures.get(member) for member in REPORTED}}
-                print(tables.describe(turn))
+                turn = finish_turn(name, system, figures)
                 if store.has_optional_quorum and system not in checked:
                     store.check_quorum()
                     checked.add(system)
@@ -142,6 +163,56 @@ def take_turns(name: str, options: Namespace, checked: set[str]) -> Generator[Fi
                 if load.is_large:
                     store.settle()
             yield turn
+
+
+def start_clusters(systems: list[str], load: Load, cleanup: ExitStack) -> dict[str, Cluster]:
+    """Returns the cluster of each library. Both languages share the cluster of a store."""
+    stores = {LIBRARIES[system][1] for system in systems}
+    clusters: dict[str, Cluster] = {}
+    if "tenon" in stores:
+        clusters["tenon"] = TenonCluster(make_folder(cleanup), cleanup)
+    if "postgres" in stores:
+        clusters["postgres"] = PostgresCluster(make_folder(cleanup), cleanup)
+    for cluster in clusters.values():
+        cluster.start()
+        cluster.prepare(load)
+    return {system: clusters[LIBRARIES[system][1]] for system in systems}
+
+
+def take_library_turns(names: list[str], options: Namespace) -> Generator[Figures, None, None]:
+    """Yields the figures of each turn of the libraries, under loads that need the same data."""
+    first = LOADS[names[0]]
+    systems = [system for system in options.only if system in LIBRARIES
+               and (LIBRARIES[system][1] == "tenon" or not first.has_leases)]
+    with ExitStack() as cleanup:
+        clusters = start_clusters(systems, first, cleanup)
+        has_books = first.workload in ("closure", "payment")
+        openings = {each: each.books(first) for each in set(clusters.values()) if has_books}
+        programs = {system: Program(system, clusters[system], first, cleanup) for system in systems}
+        time.sleep(options.rest if systems else 0)
+        for name in names:
+            for program in programs.values():
+                program.warm_up(LOADS[name])
+            for number, system in schedule(systems, options.rounds):
+                libraries.await_quiet_disk(clusters.values())
+                print(f"round {number}, {name}, {system}: ", end="")
+                figures = programs[system].measure(LOADS[name], options.seconds)
+                yield finish_turn(name, system, figures)
+        for cluster, opening in openings.items():
+            libraries.check_books(cluster, first, opening, list(programs.values()))
+
+
+def all_turns(options: Namespace) -> Generator[Figures, None, None]:
+    """Yields the figures of each turn: first of the stores' own clients, then of the libraries."""
+    checked: set[str] = set()
+    for name in options.loads:
+        yield from take_turns(name, options, checked)
+    alike: dict[Load, list[str]] = {}
+    for name in LIBRARY_LOADS:
+        if name in options.loads:
+            alike.setdefault(replace(LOADS[name], calls=1), []).append(name)
+    for names in alike.values():
+        yield from take_library_turns(names, options)
 
 
 def main() -> None:
@@ -154,15 +225,12 @@ def main() -> None:
         signal.signal(number, lambda received, _: sys.exit(128 + received))
     print(f"{os.cpu_count()} cores, load average {os.getloadavg()[0]:.1f}")
     turns = []
-    checked: set[str] = set()
     try:
-        with open(options.report, "w") as report:
-            for name in options.loads:
-                with closing(take_turns(name, options, checked)) as measurements:
-                    for turn in measurements:
-                        turns.append(turn)
-                        print(json.dumps(turn), file=report, flush=True)
-    except (Failure, OSError) as error:
+        with open(options.report, "w") as report, closing(all_turns(options)) as measurements:
+            for turn in measurements:
+                turns.append(turn)
+                print(json.dumps(turn), file=report, flush=True)
+    except (Failure, OSError, TenonError) as error:
         sys.exit(f"peers: {error}")
     finally:
         if turns:

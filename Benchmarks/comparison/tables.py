@@ -2,12 +2,15 @@
 
 from statistics import median
 
+from libraries import LIBRARIES
 from store import Figures
 
 # The systems with three replicas, of which the fastest is the best peer.
 PEERS = ("valkey", "postgres", "etcd", "zookeeper")
 # The loads that only Tenon can run, and the load in which the peers do the same work.
 PEERS_LOAD = {"transfers-16-tablets": "transfers-256"}
+# For each language, Tenon's library and PostgreSQL's driver.
+DRIVERS = (("python-tenon", "python-psycopg"), ("java-tenon", "java-jdbc"))
 # For each load, the turns of each system.
 Results = dict[str, dict[str, list[Figures]]]
 
@@ -23,6 +26,8 @@ def describe(turn: Figures) -> str:
         line += f", missed leaders {turn['missedLeaders']}"
     if turn["tablets"] is not None:
         line += f", tablets {turn['tablets']}"
+    if turn["style"] is not None:
+        line += f", on {turn['style']}"
     return line + (", with the current client" if turn["hasCurrentClient"] else "")
 
 
@@ -37,7 +42,10 @@ def summarize(turns: list[Figures], systems: list[str]) -> None:
          "Servers µs", "MiB", "Errors"],
         *([load, system, *_cells(own)]
           for load, results in loads.items() for system, own in results.items())])
-    _print_rates(loads, systems)
+    if own_clients := [system for system in systems if system not in LIBRARIES]:
+        _print_rates(loads, own_clients)
+    if any(system in LIBRARIES for system in systems):
+        _print_libraries(loads)
     for system in systems:
         if system.startswith("previous"):
             _print_change(loads, system.replace("previous", "tenon"), system)
@@ -56,6 +64,23 @@ def _print_rates(loads: Results, systems: list[str]) -> None:
         ratio = f"{rates[systems[0]] / rates[best]:.2f}" if best and systems[0] in rates else ""
         rows.append([load, *(f"{rates[name]:,.0f}" if name in rates else "" for name in systems),
                      best, ratio])
+    _print_table(rows)
+
+
+def _print_libraries(loads: Results) -> None:
+    print("\nRatio: the rate of Tenon's library, divided by that of PostgreSQL's driver.\n")
+    rows = [["Operations/s", "Python", "psycopg", "Ratio", "Java", "JDBC", "Ratio"]]
+    for load, results in loads.items():
+        # PostgreSQL confirms no read, so its gets also stand beside those with leases.
+        both = loads.get(load.removesuffix("-lease"), {}) | results
+        row = [load]
+        for library, driver in DRIVERS:
+            pair = results.get(library), both.get(driver)
+            rates = [_rate(turns) if turns else 0 for turns in pair]
+            row += [f"{rate:,.0f}" if rate else "" for rate in rates]
+            row.append(f"{rates[0] / rates[1]:.2f}" if all(rates) else "")
+        if any(row[1:]):
+            rows.append(row)
     _print_table(rows)
 
 

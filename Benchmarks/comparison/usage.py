@@ -1,4 +1,4 @@
-"""The processor time and the memory of a server, with its child processes."""
+"""The processor time, the writes and the memory of a server, with its child processes."""
 
 import os
 from contextlib import suppress
@@ -21,13 +21,19 @@ def processor_seconds(servers: list[int]) -> float:
     return sum(sum(family(server).values()) for server in servers) / os.sysconf("SC_CLK_TCK")
 
 
+def written_bytes(servers: list[int]) -> int:
+    """Returns the bytes that all servers have written to the disk."""
+    return sum(_number(process, "io", "write_bytes:")
+               for server in servers for process in family(server))
+
+
 def memory_mib(server: int) -> int:
     """Returns the peak resident memory of a server, or the present size of its family if larger.
 
     A page that several processes share counts once.
     """
-    together = sum(_kib(process, "smaps_rollup", "Pss:") for process in family(server))
-    return max(together, _kib(server, "status", "VmHWM:")) // 1024
+    together = sum(_number(process, "smaps_rollup", "Pss:") for process in family(server))
+    return max(together, _number(server, "status", "VmHWM:")) // 1024
 
 
 def available_bytes() -> int:
@@ -36,8 +42,8 @@ def available_bytes() -> int:
     return 1024 * sum(int(line.split()[1]) for line in lines if line.startswith("MemAvailable:"))
 
 
-def _kib(process: int, file: str, label: str) -> int:
-    """Returns a size from a file in /proc, or 0 if the process has ended."""
+def _number(process: int, file: str, label: str) -> int:
+    """Returns a number from a file in /proc, or 0 if the process has ended."""
     try:
         lines = Path(f"/proc/{process}/{file}").read_text().splitlines()
     except (FileNotFoundError, ProcessLookupError):
