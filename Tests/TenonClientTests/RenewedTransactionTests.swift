@@ -44,6 +44,19 @@ struct RenewedTransactionTests {
         #expect(goesOn && renews)
     }
 
+    @Test func `two refused rounds of votes may together have committed`() throws {
+        let refusal = TransactionAttempt.Failure(
+            hasMoved: true, isRefusal: false, mayHaveRun: false)
+        let tablets = try #require(TabletMap(of: .default, in: Stage.directory()))
+        var attempt = TransactionAttempt(transfer, age: .zero, mayBeRepeated: false)
+        let areUnknown = (0..<2).map { _ in
+            _ = attempt.nextStep(among: tablets)
+            _ = attempt.resume(after: refusal)
+            return attempt.isOutcomeUnknown(after: refusal)
+        }
+        #expect(areUnknown == [false, true])
+    }
+
     @Test func `a prepare whose answer was lost proves nothing`() throws {
         #expect(try error(after: .sessionExpired, losesAnswer: true) == nil)
     }

@@ -76,6 +76,9 @@ package struct TransactionAttempt: Sendable {
         do throws(TransactionRun.Obstacle) {
             let run = try TransactionRun(
                 transaction, age: age, holder: tablets.holder, parts: tablets.parts)
+            // A tablet that refuses this step may have voted in an earlier one, and the tablet that
+            // refused then may vote now. So no refusal shows any longer that a vote is missing.
+            if !asked.isEmpty { mayHaveRun = true }
             asked = run.prepares[0].prepare.participants
             return .vote(run)
         } catch {
