@@ -65,9 +65,18 @@ import Testing
         request.staleness = .any
         let old = try #require(stage.start(.cut(request), at: key).cut)
         #expect(old.point.version == vote.version.previous && old.point.age == .unknown)
+    }
+
+    @Test func `a probe with a bound for its age waits for an open transaction`() throws {
+        let prepares = stage.prepares(1, writing: [key, "Z"])
+        stage.start(prepares[0], at: key)
+        var request = CutRequest(keys: [key])
         request.staleness = .within(milliseconds: 5_000)
-        let young = try #require(stage.start(.cut(request), at: key).cut)
-        #expect(young.point.version >= vote.version && !young.isSteady)
+        let waiting = stage.start(.cut(request), at: key)
+        #expect(waiting.result == nil)
+        let vote = try #require(stage.start(prepares[1], at: "Z").vote)
+        let answer = try #require(waiting.cut)
+        #expect(answer.isSteady && answer.point.version >= vote.version)
     }
 
     @Test func `a pause holds the writes of its keys until its check`() throws {

@@ -9,6 +9,8 @@ package struct CopyReporter {
     private static let interval = TimeSpan.milliseconds(500)
     /// The time after which the receiver gets everything again, because messages can be lost.
     private static let repeatInterval = TimeSpan.seconds(10)
+    /// The time without an answer after which a new voter counts as unreached.
+    private static let silenceMax = TimeSpan.seconds(3)
     /// A number is reported again when it has changed by this part.
     private static let precision = 8
 
@@ -79,7 +81,7 @@ package struct CopyReporter {
         }
         isIncomplete = report.sizes.count == CopyReport.tabletsMax
         report.advancing = copied(lastLook)
-        watch(targets, of: tablets, reaches, &report)
+        watch(targets, of: tablets, reaches, &report, now: now)
         lastLook = now
         nextLook = now + Self.interval
         let isSpaceNew = space.map { Self.differs($0, from: told.space) } ?? false
@@ -103,7 +105,7 @@ package struct CopyReporter {
     /// Adds the state of the new voters that the tablets wait for.
     private mutating func watch(
         _ targets: [TabletID: MemberTarget], of tablets: TabletTable,
-        _ reaches: (NodeID) -> Bool, _ report: inout CopyReport
+        _ reaches: (NodeID) -> Bool, _ report: inout CopyReport, now: Instant
     ) {
         let earlier = exchange(&matches, with: [:])
         for id in targets.keys.sorted().prefix(CopyReport.tabletsMax / 2) {
@@ -112,12 +114,15 @@ package struct CopyReporter {
                 !tablet.raft.membership.incoming.contains($0)
             }
             guard let coming, !coming.isEmpty else { continue }
-            let match =
-                tablet.raft.followers.filter { coming.contains($0.member) }.map(\.match).min()
-                ?? .zero
+            let followers = tablet.raft.followers.filter { coming.contains($0.member) }
+            let match = followers.map(\.match).min() ?? .zero
             matches[id] = (match, tablet.raft.lastPosition.index)
+            // A node can answer although it cannot make the replica, or has removed it.
+            let hasSilent = followers.contains {
+                $0.state != .snapshot && now >= $0.heardAt + Self.silenceMax
+            }
             // A relay carries entries, but no snapshot.
-            if !coming.allSatisfy({ reaches($0.node) }) { report.unreached.append(id) }
+            if hasSilent || !coming.allSatisfy({ reaches($0.node) }) { report.unreached.append(id) }
             // A voter that only follows the newest writes has nothing left to copy.
             if let before = earlier[id], match > before.voter, match < before.leader {
                 report.advancing.append(id)

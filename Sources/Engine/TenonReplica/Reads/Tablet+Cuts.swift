@@ -6,10 +6,10 @@ import TenonWire
 
 /// A tablet's part in the search for one instant of keys in several tablets (Rule S16).
 ///
-/// `CutSearch` in TenonDispatch has the protocol and its proof. Checks and stale probes never wait
-/// for a transaction. Other probes wait for the transactions that are open at their arrival, or
-/// that their pause has come too late for. So a transaction that stays open stops the search, which
-/// would otherwise pause the writes of healthy tablets again and again.
+/// `CutSearch` in TenonDispatch has the protocol and its proof. Checks, and probes that accept any
+/// age, never wait for a transaction. Other probes wait for the transactions that are open at their
+/// arrival, or that their pause has come too late for. So a transaction that stays open stops the
+/// search, which would otherwise pause the writes of healthy tablets again and again.
 extension Tablet {
     /// Begins to keep the recent changes, if a check itself causes an entry.
     func expect(_ request: CutRequest, now: Instant) {
@@ -30,6 +30,12 @@ extension Tablet {
         if request.since == nil, request.staleness == .none {
             if let pause = request.pause, awaitsPause(pause, of: keys, &read) { return }
             if awaitsTransactions(on: keys, &read, during: request.pause) { return }
+        }
+        // The client of an open transaction may know of its commit, above the last version.
+        if case .within = request.staleness, request.at == nil, !isPlanted(.readPassesLock),
+            awaitsTransactions(on: keys, &read, during: nil)
+        {
+            return
         }
         var result = state(of: keys, at: request.staleness, age: age)
         if let since = request.since {
@@ -111,7 +117,8 @@ extension Tablet {
                 transactions.lead?.votes.demandVotes(for: id)
             }
         }
-        let wait = read.lockWait ?? LockWait(metAt: machine.lastVersion, closedSince: nil)
+        let closedSince = raft.closedSince(applied: machine.appliedIndex)
+        let wait = read.lockWait ?? LockWait(metAt: machine.lastVersion, closedSince: closedSince)
         guard lowest <= wait.metAt else { return false }
         read.lockWait = wait
         reads.awaitLocks(read)
