@@ -200,6 +200,14 @@ final class KubernetesTests {
         #expect(try apply(five, members: 5) == [])
     }
 
+    @Test func `the certificate of a node also names the service`() throws {
+        try render()
+        let node = try read(Self.file()).nodes[0]
+        #expect(
+            try folder.certificates(of: node).load().certificate.hosts
+                == ["tenon-0.tenon.tenon.svc", "tenon.tenon.svc"])
+    }
+
     @Test func `a pod stays until its node is removed`() throws {
         try found(Self.file(nodes: 4))
         try render()

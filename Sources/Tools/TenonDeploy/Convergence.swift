@@ -154,8 +154,9 @@ package struct Convergence {
             commands.append(["node", "invite", node.name, "--consent"])
         }
         commands.append(
-            ["node", "invite", node.name, "--host=" + node.host.address, "--out=" + files.path]
-                + (member == nil ? [] : ["--replace"]))
+            ["node", "invite", node.name]
+                + deployment.certifiedNames(of: node).map { "--host=" + $0 }
+                + ["--out=" + files.path] + (member == nil ? [] : ["--replace"]))
     }
 
     private mutating func planRemovals() {

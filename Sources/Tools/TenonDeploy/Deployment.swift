@@ -130,6 +130,11 @@ package struct Deployment: Sendable {
     /// The addresses for the operator, who reaches pods through a forwarded port.
     package var operatorEndpoints: String { kubernetes == nil ? endpoints : "127.0.0.1:\(port)" }
 
+    /// Returns the names under which programs reach a node with HTTPS.
+    func certifiedNames(of node: Node) -> [String] {
+        [node.host.address] + (kubernetes.map { [$0.address(of: Kubernetes.nodes)] } ?? [])
+    }
+
     /// The nodes as a directory would list them.
     package var members: [Directory.Node] {
         nodes.enumerated().map { place, node in

@@ -104,7 +104,7 @@ package struct Rendering {
                 $0.name == node.name
             })
         else { return }
-        let (files, hosts) = (folder.certificates(of: node), [node.host.address])
+        let (files, hosts) = (folder.certificates(of: node), deployment.certifiedNames(of: node))
         let present = try? files.load().certificate
         guard present?.holder != .node(founder.id) || present?.hosts != hosts, note(name + "/certs")
         else { return }

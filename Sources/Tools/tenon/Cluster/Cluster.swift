@@ -144,8 +144,9 @@ struct ClusterStart: AsyncParsableCommand {
     private static let defaultBasePort = 7501
 
     private func present(_ cluster: LocalCluster) throws {
+        let urls = cluster.layout.nodes.compactMap(\.http).map { "http://" + $0 }
         let answer: JSONFields = [
-            "directory": cluster.directory, "endpoints": cluster.endpoints,
+            "directory": cluster.directory, "endpoints": cluster.endpoints, "urls": urls,
             "certs": cluster.certificates,
         ]
         let endpoints = cluster.endpoints.joined(separator: ",")
@@ -154,6 +155,8 @@ struct ClusterStart: AsyncParsableCommand {
         if let certificates = cluster.certificates {
             output.say("export TENON_CERTS=\(Console.field(certificates.quotedForShell))")
         }
+        let list = urls.joined(separator: ",")
+        if !urls.isEmpty { output.say("export TENON_URLS=\(list)") }
     }
 }
 
