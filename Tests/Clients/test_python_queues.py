@@ -117,7 +117,8 @@ class Queues(QueueTest):
         proxy, keys = self.observed(timeout=0.3)
         proxy.fate = lambda _: refusal(503, "unavailable")
         running = self.consume(keys=keys, lease=1)
-        time.sleep(2)
+        # Each attempt of a claim waits for a second, so a shorter outage would fail no call.
+        time.sleep(4)
         proxy.fate = lambda _: None
         self.enqueue(1)
         eventually(lambda: self.jobs or running.done())
