@@ -73,7 +73,8 @@ final class Delivery {
     error = failure.error;
     transport.routes.note(request.operation(), failure.hint);
     int status = failure.status;
-    if (status == 412) isInDoubt = false; // This is also the outcome of all earlier attempts.
+    // A tablet remembers a failed condition, and an addition to no number. So all earlier attempts have this outcome.
+    if (status == 412 || key != null && error.kind() == Kind.MALFORMED_VALUE) isInDoubt = false;
     isInDoubt |= request.isWrite() && error.outcome() == TenonException.Outcome.UNKNOWN;
     int earlierFailures = failures++;
     pause = 0;
