@@ -21,9 +21,11 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 
 /**
  * Runs the commands of conductor.py with the Java library. scenarios.txt describes them.
@@ -42,6 +44,8 @@ final class Driver {
 
   private static final BufferedReader INPUT = new BufferedReader(new InputStreamReader(System.in, UTF_8));
   private static Tenon client;
+  /** The job of the last command {@code job}. */
+  private static Job<String> job;
 
   public static void main(String[] arguments) throws Exception {
     for (Json connect = Json.parse(INPUT.readLine()); connect != null; ) {
@@ -101,7 +105,21 @@ final class Driver {
       case "unpack" ->
           Tuple.unpack(Bytes.of(Base64.getDecoder().decode(command.text("base64")))).equals(part(command.fields().get("key")));
       case "transaction" -> keys.transaction(Driver::work);
-      case "once" -> keys.once(key, command.fields().get("request"), null, Driver::work);
+      case "once" ->
+          (command.has("keepsDecline") ? keys.keepingDeclines() : keys).once(key, Bills.request(command), null, Driver::work);
+      case "record" -> keys.get(Bills.TABLE, command.number("id"));
+      case "find" -> Bills.find(keys::find, command);
+      case "buildIndexes" -> {
+        keys.buildIndexes(Bills.TABLE);
+        yield null;
+      }
+      case "dropIndex" -> {
+        keys.dropIndex(Bills.TABLE, command.text("index"));
+        yield null;
+      }
+      case "consume" -> consume(keys, command);
+      case "failedJobs", "retry" -> Bills.failedJobs(keys, command);
+      case "slowScan" -> scanSlowly(keys, command);
       case "snapshot", "watch", "lock" -> open(keys, command);
       case "threads" ->
           Thread.getAllStackTraces().keySet().stream().map(Thread::getName).filter(name -> name.startsWith("tenon-")).toList();
@@ -135,9 +153,46 @@ final class Driver {
     return "closed";
   }
 
+  /**
+   * Begins to scan a snapshot, waits for {@code end}, and returns the count of each value. A scan returns a list, so the
+   * driver cannot pause it. It stops one scan at its second page instead, and makes another one after the wait.
+   */
+  private static Map<String, Long> scanSlowly(Keyspace keys, Json command) throws Exception {
+    Snapshot snapshot = keys.snapshot(range(command));
+    snapshot.scan(range(command), Calls.PAGE_ITEMS + 1, false);
+    serve("open", inner -> run(keys, inner));
+    return snapshot.scan(range(command)).stream().collect(Collectors.groupingBy(Item::text, Collectors.counting()));
+  }
+
+  /** Runs a consumer with one worker until {@code end}. Its handler waits for the conductor's verdict. */
+  private static String consume(Keyspace keys, Json command) throws Exception {
+    var jobs = new LinkedBlockingQueue<Job<String>>();
+    var verdicts = new LinkedBlockingQueue<Boolean>();
+    Duration lease = command.has("leaseMs") ? duration(command, "leaseMs") : Duration.ofMinutes(10);
+    QueueConsumer consumer = keys.consume(Bills.OUTBOX, 1, lease, next -> {
+      jobs.add(next);
+      if (!verdicts.take()) throw new Thrown();
+    });
+    try (consumer) {
+      serve("open", inner -> {
+        if (!inner.text("op").equals("job")) return run(keys, inner);
+        job = jobs.take();
+        Json end = serve(Map.of("message", job.message(), "id", job.id(), "attempt", job.attempt()), each -> run(keys, each));
+        if (end == null || end.text("op").equals("end")) return "closed";
+        verdicts.add(end.text("op").equals("commit"));
+        return end.text("op").equals("commit") ? "done" : "thrown";
+      });
+    }
+    return "closed";
+  }
+
   /** Ages the idle connections, because a JVM cannot sleep on a faked monotonic clock. */
   private static String idle(Transport transport, long millis) {
-    for (var node : transport.nodes.all()) node.idle.forEach(connection -> connection.idleSince -= millis);
+    for (var node : transport.nodes.all()) {
+      node.idle.forEach(connection -> connection.idleSince -= millis);
+      var link = transport.links.usable(node);
+      if (link != null) link.usedAt -= millis;
+    }
     return "closed";
   }
 
@@ -179,6 +234,16 @@ final class Driver {
         case "add" -> tx.add(key, command.number("amount"), min(command), max(command), null);
         case "adjust" -> tx.adjust(key, command.number("amount"), min(command), max(command));
         case "append" -> tx.append(key, data(command, "value"));
+        case "insert", "store" -> Bills.store(tx, command);
+        case "remove" -> tx.delete(Bills.TABLE, command.number("id"));
+        case "enqueue" -> Bills.enqueue(tx, command);
+        case "finish" -> tx.finish(job);
+        case "record" -> {
+          return tx.get(Bills.TABLE, command.number("id"));
+        }
+        case "find" -> {
+          return Bills.find(tx::find, command);
+        }
         default -> {
           return read(tx, command);
         }

@@ -6,7 +6,7 @@ The client runs on an event loop in another thread. A closure of the driver runs
 import asyncio
 import inspect
 import threading
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, Self
 
 import tenon
@@ -46,6 +46,13 @@ def wait(call: Callable[[], Any]) -> Any:
         if running.cancelled():
             raise KeyboardInterrupt from None
         raise
+
+
+def scan_lazily(scope: "Bridge", keys: tenon.Range) -> Iterator[tenon.Item]:
+    """Yields the items of a scan, which reads a page only when the caller needs it."""
+    items = scope.target.scan(keys)
+    while item := wait(lambda: anext(items, None)):
+        yield item
 
 
 def for_loop(argument: Any) -> Any:

@@ -10,6 +10,7 @@ import os
 import re
 import select
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -26,6 +27,8 @@ HERE = Path(__file__).resolve().parent
 # The blocking client of Python, and its client for asyncio.
 PYTHONS = "Python", "asyncio"
 SOURCES = dict.fromkeys(PYTHONS, ROOT / "Clients/python") | {"Java": ROOT / "Clients/java"}
+# The first tier of the compiler starts faster, and needs less of two busy cores.
+JAVA = "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"
 # Keys such as a, m and z, and the accounts of the bank, lie in different tablets.
 BORDERS = "bank/3", "bank/6", "card/5", "list/c", "n"
 
@@ -44,7 +47,7 @@ class Scenario:
 def scenarios() -> list[Scenario]:
     found = []
     for line in map(str.strip, (HERE / "scenarios.txt").read_text("utf-8").splitlines()):
-        if title := re.fullmatch(r"== (.*?)(?: \[(reliable|lossy|silent|recovered)\])?", line):
+        if title := re.fullmatch(r"== (.*?)(?: \[(reliable|lossy|silent|recovered|staged)\])?", line):
             found.append(Scenario(title[1], [title[2]] if title[2] else ["reliable", "lossy"], []))
         elif line and not line.startswith("#"):
             found[-1].lines.append(line)
@@ -65,6 +68,9 @@ class Driver:
         with contextlib.suppress(BrokenPipeError), self._process:
             self._process.kill()
         self._proxies.close()
+
+    def signal(self, number: int) -> None:
+        self._process.send_signal(number)
 
     def send(self, op: str, **fields: object) -> None:
         self._process.stdin.write(json.dumps({"op": op} | fields).encode() + b"\n")
@@ -112,12 +118,18 @@ class Performance:
         if self._other.ask("deleteAll") is not True:
             raise Failure("the keyspace was not emptied")
         with self._repair:
-            for line in scenario.lines:
-                if line.startswith("eventually "):
-                    rest = line.removeprefix("eventually ")
-                    eventually(lambda rest=rest: self._follow(rest) or True, what=line, despite=(Mismatch,), pause=0.1)
-                else:
-                    self._follow(line)
+            try:
+                for line in scenario.lines:
+                    self._play_line(line)
+            except AssertionError as error:
+                error.add_note(f"in the scenario '{scenario.name}', with {self._driver.name} and {self._other.name}")
+                raise
+
+    def _play_line(self, line: str) -> None:
+        if (rest := line.removeprefix("eventually ")) == line:
+            self._follow(line)
+        else:
+            eventually(lambda: self._follow(rest) or True, what=line, despite=(Mismatch,), pause=0.1)
 
     def _follow(self, line: str) -> None:
         other, op, fields, expected = re.fullmatch(r"(other )?(\w+)(?: +(\{.*?\}))?(?: +-> (.*))?", line).groups()
@@ -181,6 +193,10 @@ class Performance:
         self._repair.callback(eventually, lambda: self._cluster.is_ready(self._leader))
         self._repair.callback(self._cluster.control, "resume", self._leader)
 
+    def _do_freeze(self) -> None:
+        self._driver.signal(signal.SIGSTOP)
+        self._repair.callback(self._driver.signal, signal.SIGCONT)
+
     def _do_repair(self) -> None:
         self._repair.close()
 
@@ -213,8 +229,7 @@ class DriverTest(ClusterTest):
 def started(name: str, source: Path | None = None, **environment: str) -> contextlib.closing[Driver]:
     """Starts the driver of a library, or of its changed copy in `source`."""
     if name == "Java":
-        # The first tier of the compiler starts faster, and needs less of two busy cores.
-        command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", compiled(source or SOURCES[name]), "tenon.Driver"]
+        command = [*JAVA, "-cp", compiled(source or SOURCES[name]), "tenon.Driver"]
         if hosts := environment.get("HOSTS_FILE"):
             command[1:1] = f"-Djdk.net.hosts.file={hosts}", "-Dsun.net.inetaddr.ttl=0"
     elif name in PYTHONS:
@@ -222,6 +237,9 @@ def started(name: str, source: Path | None = None, **environment: str) -> contex
         environment["PYTHONPATH"] = str(source or SOURCES[name])
     else:
         command = [os.environ["TENON_DRIVER_BINARY"]]
+        if hosts := environment.get("HOSTS_FILE"):
+            environment["NSS_WRAPPER_HOSTS"] = hosts
+            environment["LD_PRELOAD"] = f"libnss_wrapper.so {environment.get('LD_PRELOAD', '')}"
     return contextlib.closing(Driver(name, command, **environment))
 
 
@@ -230,5 +248,6 @@ def compiled(source: Path) -> str:
     """Returns the class path of the Java library in `source`, with the driver."""
     classes = tempfile.mkdtemp(prefix="tenon-classes-")
     atexit.register(shutil.rmtree, classes)
-    run("javac", "-J-XX:TieredStopAtLevel=1", "-d", classes, HERE / "Driver.java", *source.glob("src/main/java/tenon/*.java"))
+    driver = HERE / "Driver.java", HERE / "java/tenon/Bills.java"
+    run("javac", "-J-XX:TieredStopAtLevel=1", "-d", classes, *driver, *source.glob("src/main/java/tenon/*.java"))
     return classes

@@ -3,11 +3,13 @@
 usage: driver.py Python | asyncio
 """
 
+import asyncio
 import base64
 import collections
 import concurrent.futures
 import json
 import os
+import queue
 import random
 import signal
 import sys
@@ -15,6 +17,7 @@ import threading
 import time
 import uuid
 
+import bills
 import bridge
 import hosts
 import tenon
@@ -115,6 +118,16 @@ def access(scope, command):
             return getattr(scope, op)(key, command["amount"], **options(command))
         case "delete":
             return scope.delete(key, **options(command))
+        case "record":
+            return json.loads(tenon.to_json(scope.get_from(bills.BILLS, command["id"])))
+        case "find":
+            return [bill.id for bill in bills.find(scope, command)]
+        case "insert" | "store":
+            return bills.store(scope, command)
+        case "remove":
+            return scope.delete_from(bills.BILLS, command["id"])
+        case "enqueue":
+            return bills.enqueue(scope, command)
     raise ValueError(command)
 
 
@@ -122,10 +135,10 @@ def keys_of(command):
     return tenon.Range.prefix(data(command["prefix"]))
 
 
-def work(tx, lock=None):
+def work(tx, lock=None, job=None):
     if lock:
         tx.require(lock)
-    end = serve("run", lambda command: access(tx, command))
+    end = serve("run", lambda command: tx.finish(job) if command["op"] == "finish" else access(tx, command))
     if end and end.get("interrupt"):
         raise KeyboardInterrupt
     if end is None or end["op"] != "commit":
@@ -133,7 +146,7 @@ def work(tx, lock=None):
     return end.get("result", "done")
 
 
-def run(keys, command, lock=None, watch=None):
+def run(keys, command, lock=None, watch=None, job=None):
     key = data(command.get("key"))
     if "timeoutMs" in command:
         keys = keys.with_timeout(command["timeoutMs"] / 1000)
@@ -157,9 +170,19 @@ def run(keys, command, lock=None, watch=None):
             # Unlike ==, the text tells 0 from False, 0.0 and -0.0.
             return repr(tenon.unpack(base64.b64decode(command["base64"]))) == repr(key)
         case "transaction":
-            return keys.transaction(lambda tx: work(tx, lock if command.get("guarded") else None))
+            return keys.transaction(lambda tx: work(tx, lock if command.get("guarded") else None, job))
         case "once":
-            return keys.once(key, command["request"], work)
+            return keys.once(key, bills.request(command), work, keeps_decline="keepsDecline" in command)
+        case "buildIndexes":
+            return keys.build_indexes(bills.BILLS)
+        case "dropIndex":
+            return keys.drop_index(bills.BILLS, command["index"])
+        case "consume":
+            consume(keys, command)
+        case "failedJobs" | "retry":
+            return failed_jobs(keys, command)
+        case "slowScan":
+            return scan_slowly(keys, command)
         case "snapshot":
             snapshot = keys.snapshot(keys_of(command))
             serve("open", lambda inner: access(snapshot, inner))
@@ -195,6 +218,56 @@ def run(keys, command, lock=None, watch=None):
         case _:
             return access(keys, command)
     return "closed"
+
+
+def scan_slowly(keys, command):
+    """Scans a snapshot, and waits for `end` after the first item. Returns the count of each value."""
+    snapshot = keys.snapshot(wanted := keys_of(command))
+    counts = collections.Counter()
+    for item in bridge.scan_lazily(snapshot, wanted) if USES_ASYNCIO else snapshot.scan(wanted):
+        if not counts:
+            serve("open", lambda inner: run(keys, inner))
+        counts[item.text] += 1
+    return counts
+
+
+def consume(keys, command):
+    """Runs a consumer with one worker until `end`. Its handler waits for the conductor's verdict."""
+    jobs, verdicts = queue.SimpleQueue(), queue.SimpleQueue()
+    stop = asyncio.Event() if USES_ASYNCIO else threading.Event()
+
+    def handler(job):
+        jobs.put(job)
+        if verdicts.get() != "commit":
+            raise Thrown
+
+    def handle(job):
+        first = {"message": job.message, "id": job.id, "attempt": job.attempt}
+        end = serve(first, lambda inner: run(keys, inner, job=job))
+        if end is None or end["op"] == "end":
+            return "closed"
+        verdicts.put(end["op"])
+        return "done" if end["op"] == "commit" else "thrown"
+
+    lease = command.get("leaseMs", 600_000) / 1000
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        consumer = pool.submit(keys.consume, bills.OUTBOX, handler, lease=lease, stop=stop, grace=0.05)
+        serve("open", lambda inner: handle(jobs.get()) if inner["op"] == "job" else run(keys, inner))
+        if USES_ASYNCIO:
+            bridge.wait(stop.set)
+        else:
+            stop.set()
+    verdicts.put("end")
+    consumer.result()
+
+
+def failed_jobs(keys, command):
+    """Returns the messages of the failed jobs. The command `retry` also gives them new attempts."""
+    jobs = keys.failed_jobs(bills.OUTBOX)
+    if command["op"] == "retry":
+        for job in jobs:
+            keys.retry(bills.OUTBOX, job)
+    return [json.loads(job.json) for job in jobs]
 
 
 def workers():

@@ -1,7 +1,6 @@
-"""Endpoints whose hosts are names. The drivers look them up in a file."""
+"""Endpoints whose hosts are names. The drivers look them up in a file. test_stages.py has the rules that Swift shares."""
 
 import os
-import socket
 import ssl
 from collections.abc import Callable
 from pathlib import Path
@@ -34,27 +33,6 @@ class Addresses(OneNodeTest):
             check(driver, free_port(), name)
 
         self.at_once(prepared, [self.enterContext(started(name, HOSTS_FILE=str(file))) for name, file in files.items()])
-
-    def test_a_call_passes_a_dead_and_a_silent_address(self) -> None:
-        def check(driver: Driver, port: int, name: Naming) -> None:
-            name("127.0.0.2", "127.0.0.3", "127.0.0.4")
-            self.enterContext(socket.create_server(("127.0.0.3", port)))
-            self.proxy(host="127.0.0.4", port=port)
-            driver.connect(self.cluster, endpoints=[f"http://{NAME}:{port}"])
-            self.assertEqual(driver.ask("add", key=f"passing/{driver.name}", amount=1), 1)
-
-        self.with_names(check)
-
-    def test_a_client_follows_a_name_to_new_addresses(self) -> None:
-        def check(driver: Driver, port: int, name: Naming) -> None:
-            name("127.0.0.2")
-            driver.connect(self.cluster, endpoints=[f"http://{NAME}:{port}"])
-            self.assert_fails(driver.ask("get", key="absent", timeoutMs=100), "unavailable")
-            self.proxy(host="127.0.0.3", port=port)
-            name("127.0.0.3")
-            self.assertIsNone(driver.ask("get", key="absent"))
-
-        self.with_names(check)
 
     def test_lookups_that_hang_hold_one_thread_and_stop_no_call(self) -> None:
         def check(driver: Driver, port: int, name: Naming) -> None:

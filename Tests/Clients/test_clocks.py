@@ -1,14 +1,14 @@
 """Wrong clocks of clients and proxies, and the times in idempotency keys (Rule S3)."""
 
 import email.utils
-import glob
 import re
 import time
 from collections.abc import Callable
 
 from commands import eventually
-from conductor import PYTHONS, Driver, started
+from conductor import SOURCES, Driver, started
 from harness import OneNodeTest, refusal, reply
+from surroundings import WallClock
 
 # A node refuses a key that is older than 600 s, or more than 1 s ahead.
 SLOW, FAST = -720, 3600
@@ -34,24 +34,12 @@ def of_older_node(piece: bytes) -> bytes:
 class Clocks(OneNodeTest):
     def skewed(self, lead: int) -> tuple[list[Driver], Callable[[int], None]]:
         """Returns drivers whose wall clocks are `lead` seconds ahead, and a function that lets these clocks jump."""
-        (library,) = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-        file, offsets = self.folder() / "offset", []
-        # With libfaketime, Python either cannot sleep or never ends a timed wait. So its driver moves the clock itself.
-        pythons = [self.enterContext(started(name)) for name in PYTHONS]
-        for python in pythons:
-            python.connect(self.cluster)
-
-        def jump(seconds: int) -> None:
-            offsets.append(seconds)
-            file.with_suffix(".new").write_text(f"{sum(offsets):+}s")
-            file.with_suffix(".new").replace(file)
-            for python in pythons:
-                self.assertEqual(python.ask("jump", ms=seconds * 1000), "closed")
-
-        jump(lead)
-        clock = {"FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
-        java = self.enterContext(started("Java", LD_PRELOAD=library, FAKETIME_TIMESTAMP_FILE=str(file), **clock))
-        return [*pythons, java], jump
+        clock = WallClock(self.folder())
+        drivers = [self.enterContext(started(name, **clock.environment(name))) for name in SOURCES]
+        for driver in drivers:
+            driver.connect(self.cluster)
+        clock.jump(lead, *drivers)
+        return drivers, lambda seconds: clock.jump(seconds, *drivers)
 
     def assert_writes(self, driver: Driver, rewrite: Callable[[bytes], bytes], refusals_max: int = 0) -> None:
         """Writes with a new client, through a proxy that rewrites the answers."""
@@ -165,13 +153,4 @@ class Clocks(OneNodeTest):
 
 class ClocksWithFrames(OneNodeTest):
     passes_frames = True
-    skewed = Clocks.skewed
     test_a_key_is_renewed_once = Clocks.test_a_key_is_renewed_once_and_only_if_no_attempt_can_run
-
-    def test_a_wrong_clock_stops_no_write(self) -> None:
-        def check(driver: Driver) -> None:
-            driver.connect(self.cluster)
-            self.assertIsInstance(driver.ask("put", key="a", value="1"), str)
-
-        for lead in SLOW, FAST:
-            self.at_once(check, self.skewed(lead)[0])

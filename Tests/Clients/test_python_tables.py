@@ -101,18 +101,6 @@ class Tables(PythonTest):
         self.keys.transaction(open_unless_present)
         self.assertEqual(len(runs), 3)
 
-    def test_a_new_match_of_a_search_runs_the_function_again(self) -> None:
-        counts = []
-
-        def work(tx) -> None:
-            counts.append(len(tx.find(self.accounts, "customer", "alice")))
-            if len(counts) == 1:
-                self.insert(self.accounts, Account(2, "alice"))
-
-        self.insert(self.accounts, Account(1, "alice"))
-        self.keys.transaction(work)
-        self.assertEqual(counts, [1, 2])
-
     def test_overlapping_inserts_of_one_run_see_each_other(self) -> None:
         proxy, keys = self.observed()
         has_stalled, may_answer = threading.Event(), threading.Event()

@@ -28,7 +28,7 @@ class Scenarios(DriverTest):
             try:
                 Performance(self.cluster, driver, other, leader).play(scenario)
             except AssertionError as error:
-                error.add_note(f"in the scenario '{scenario.name}', on the {network} network")
+                error.add_note(f"on the {network} network")
                 raise
         if LOSE_ONE_IN[network]:
             self.assertGreater(driver.lost_answers(), 0)
@@ -63,8 +63,9 @@ class Scenarios(DriverTest):
         other = self.start("Swift")
         for name, source in SOURCES.items():
             copy = Path(shutil.copytree(source, Path(self.enterContext(tempfile.TemporaryDirectory()), name)))
-            (sender,) = (file for file in copy.rglob("*ttempts.*") if '"Idempotency-Key' in file.read_text(errors="ignore"))
-            sender.write_text(sender.read_text().replace('"Idempotency-Key', '"Ignored'))
+            files = *copy.glob("tenon/**/*.py"), *copy.glob("src/**/*.java")
+            (sender,) = (file for file in files if '"Idempotency-Key:' in file.read_text())
+            sender.write_text(sender.read_text().replace('"Idempotency-Key:', '"Ignored:'))
             driver = self.start(name, copy)
             with self.assertRaisesRegex(Mismatch, f"^{name}: `(put|delete|add) "):
                 self.play(driver, other, "lossy")

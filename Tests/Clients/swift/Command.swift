@@ -36,6 +36,19 @@ struct Command {
 
     func bytes(_ name: String) throws -> Bytes { try data(json[name]).tenonBytes }
 
+    /// Returns a field as a type of an application. A missing field counts as null.
+    func decoded<Value: Decodable>(_ name: String, as type: Value.Type) throws -> Value {
+        try Bytes((json[name] ?? .null).bytes).decoded(as: type)
+    }
+
+    /// Returns the request of `once`.
+    func request() throws -> any Encodable {
+        guard let amount = text("amount") else { return Request(json: json["request"] ?? .null) }
+        return Payment(
+            id: try decoded("id", as: UUID.self), amount: Decimal(string: amount),
+            at: try decoded("at", as: Date.self), note: text("note"))
+    }
+
     func keys() throws -> [Bytes] {
         guard case .array(let keys) = json["keys"] else { throw Wrong(json: json) }
         return try keys.map { try data($0).tenonBytes }
@@ -69,6 +82,10 @@ struct Command {
 }
 
 extension JSON {
+    static func encoded(_ value: some Encodable) throws -> JSON {
+        try JSONParser.parse(Array((Bytes(portableJSON: value).text ?? "").utf8)[...])
+    }
+
     /// Shows bytes as text, or in hexadecimal digits if they are not UTF-8.
     static func shown(_ bytes: Bytes?) -> JSON {
         bytes.map { .string($0.text ?? $0.hexadecimalText) } ?? .null
@@ -88,6 +105,14 @@ extension JSON {
         case .deleteRange(let from, let to): ["deleteRange", shown(from), shown(to)]
         }
     }
+}
+
+/// A request whose types each language encodes in its own way.
+struct Payment: Encodable {
+    let id: UUID
+    let amount: Decimal?
+    let at: Date
+    let note: String?
 }
 
 /// The request of a transaction that runs once, as a type of an application would encode it.

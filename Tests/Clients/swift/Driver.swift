@@ -7,11 +7,13 @@ import TenonText
 /// Runs the commands of `Tests/Clients/conductor.py` with the Swift library.
 @main
 struct Driver {
-    private struct Thrown: Error {}
+    /// The error of an application.
+    struct Thrown: Error {}
 
     let keys: Keyspace
     let proxies: [ClientProxy]
     var lock: HeldLock?
+    var job: Job?
 
     static func main() async throws {
         var next = try await Command.read()
@@ -23,6 +25,7 @@ struct Driver {
             defer { for proxy in proxies ?? [] { proxy.stop() } }
             var configuration = cluster.clientConfiguration
             configuration.timeout = connect.timeout ?? configuration.timeout
+            configuration.certificates = connect.text("certificates") ?? configuration.certificates
             next = try await withTenonClient(
                 endpoints: proxies?.map(\.address) ?? connect.addresses ?? cluster.endpoints,
                 configuration: configuration
@@ -35,7 +38,7 @@ struct Driver {
 
     /// Sends `first`, and answers commands. Returns the command that ends the scope.
     @discardableResult
-    private static func serve(after first: JSON, _ run: (Command) async throws -> JSON)
+    static func serve(after first: JSON, _ run: (Command) async throws -> JSON)
         async throws -> Command?
     {
         Command.answer(first)
@@ -52,9 +55,10 @@ struct Driver {
         return nil
     }
 
-    private func run(_ command: Command) async throws -> JSON {
+    func run(_ command: Command) async throws -> JSON {
         switch command.op {
-        case "get": return .shown(try await keys.get(command.bytes("key"))?.bytes)
+        case "get":
+            return .shown(try await keys.get(command.bytes("key"), timeout: command.timeout)?.bytes)
         case "version":
             return try await keys.get(command.bytes("key")).map { .version($0.version) } ?? .null
         case "getMany":
@@ -82,7 +86,21 @@ struct Driver {
             return .bool(try await keys.deleteRange(from: Bytes(), to: nil).isAtomic)
         case "lost": return .integer(proxies.map(\.dropped).reduce(0, +))
         case "transfers": return .integer(try await transfers(command))
-        case "transaction", "once", "snapshot", "watch", "lock": return try await open(command)
+        case "ledger": return try await keepBooks(command)
+        case "failedJobs", "retry": return try await failedJobs(command)
+        case "record", "find":
+            return try await keys.snapshot(of: [Bill.table]) {
+                try await Self.read(command, in: $0)
+            }
+        case "buildIndexes":
+            try await keys.buildIndexes(of: Bill.table)
+            return .null
+        case "dropIndex":
+            try await keys.dropIndex(command.text("index") ?? "", of: Bill.table)
+            return .null
+        case "slowScan": return try await scanSlowly(command)
+        case "transaction", "once", "snapshot", "watch", "lock", "consume":
+            return try await open(command)
         default: return try await write(command)
         }
     }
@@ -119,17 +137,19 @@ struct Driver {
     private func open(_ command: Command) async throws -> JSON {
         switch command.op {
         case "transaction":
-            return .string(try await keys.transaction(timeout: command.timeout, Self.work))
+            return .string(try await keys.transaction(timeout: command.timeout, work))
         case "once":
-            let request = Request(json: command.json["request"] ?? .null)
+            let request = try command.request()
             let result: String = try await keys.transaction(
-                once: command.bytes("key"), request: request, Self.work)
+                once: command.bytes("key"), request: request,
+                keepsDecline: command.json["keepsDecline"] != nil, work)
             return .string(result)
         case "snapshot":
             _ = try await keys.snapshot(of: [command.bytes("prefix")]) { scope in
                 try await Self.serve(after: "open") { try await Self.read($0, in: scope) }
             }
         case "watch": try await watch(command)
+        case "consume": try await consume(command)
         default:
             _ = try await keys.withLock(
                 command.bytes("key"), lease: command.duration("leaseMs") ?? .zero,
@@ -160,6 +180,17 @@ struct Driver {
         }
     }
 
+    /// Scans a snapshot, and waits for `end` after the first item. Returns the count of each value.
+    private func scanSlowly(_ command: Command) async throws -> JSON {
+        let version = try await keys.snapshot(of: [command.bytes("prefix")]) { $0.version }
+        var counts: [String: Int] = [:]
+        for try await item in keys.scan(try command.range(), at: version) {
+            if counts.isEmpty { try await Self.serve(after: "open") { try await run($0) } }
+            counts[item.value.text ?? "", default: 0] += 1
+        }
+        return try .encoded(counts)
+    }
+
     private static func read(_ command: Command, in scope: some ReadScope) async throws -> JSON {
         switch command.op {
         case "get": .shown(try await scope.get(command.bytes("key"))?.bytes)
@@ -169,12 +200,15 @@ struct Driver {
                 try await scope.scan(command.range(), limit: command.limit).map {
                     .shown($0.value.bytes)
                 })
+        case "record":
+            try .encoded(await scope.get(command.decoded("id", as: Int.self), from: Bill.table))
+        case "find": try .encoded(await find(command, in: scope).map(\.id))
         default: throw Command.Wrong(json: command.json)
         }
     }
 
-    private static func work(_ tx: TransactionScope) async throws -> String {
-        let end = try await serve(after: "run") { command in
+    private func work(_ tx: TransactionScope) async throws -> String {
+        let end = try await Self.serve(after: "run") { command in
             let amount = command.number("amount") ?? 0
             switch command.op {
             case "put":
@@ -184,7 +218,14 @@ struct Driver {
             case "add": tx.add(amount, to: try command.bytes("key"), within: command.bounds)
             case "adjust": tx.adjust(try command.bytes("key"), by: amount, within: command.bounds)
             case "append": tx.append(to: try command.bytes("key"), try command.bytes("value"))
-            default: return try await read(command, in: tx)
+            case "insert", "store": try await Self.store(command, in: tx)
+            case "remove":
+                try await tx.delete(command.decoded("id", as: Int.self), from: Bill.table)
+            case "enqueue": try await Self.enqueue(command, in: tx)
+            case "finish":
+                guard let job else { throw Command.Wrong(json: command.json) }
+                try await tx.finish(job)
+            default: return try await Self.read(command, in: tx)
             }
             return .null
         }

@@ -66,17 +66,6 @@ final class TablesTest extends SharedNode {
     assertEquals("carol", keys.get(accounts, 1).get().customer());
   }
 
-  @Test void aRecordThatEntersASearchLetsTheFunctionRunAgain() {
-    commit(tx -> tx.insert(accounts, ALICE));
-    var runs = new AtomicInteger();
-    commit(tx -> {
-      int count = tx.find(accounts.where("customer").is("bob")).records().size();
-      if (runs.incrementAndGet() == 1) commit(other -> other.insert(accounts, BOB));
-      tx.put("count of " + name, Integer.toString(count));
-    });
-    assertEquals("1", keys.get("count of " + name).get().text());
-  }
-
   @Test void threadsOfOneRunKeepAValueUnique() {
     commit(tx -> assertEquals(1, LongStream.range(0, 8).parallel().filter(id -> {
       try {

@@ -1,0 +1,1 @@
+../../../Examples/Ledger/Sources/Ledger/Ledger.swift
