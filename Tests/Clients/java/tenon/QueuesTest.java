@@ -29,6 +29,15 @@ final class QueuesTest extends SharedNode {
     assertEquals(List.of(), stored());
   }
 
+  @Test void messagesThatWereGivenBackKeepTheirOrder() throws InterruptedException {
+    enqueue(200);
+    keys.consume(queue, 1, FOREVER, job -> {
+      jobs.add(job);
+      if (job.message() % 50 == 20) Thread.sleep(2 * QueuePace.WAIT_MILLIS_MAX);
+    });
+    for (int number = 0; number < 200; number++) assertEquals(number, jobs.take().message());
+  }
+
   @Test void aMessageWaitsUntilItIsDue() throws InterruptedException {
     long start = System.nanoTime();
     keys.transaction(tx -> {

@@ -19,7 +19,7 @@ final class QueueCalls {
   private final Calls calls;
   private final MessageQueue<?> queue;
   /** The place behind the last claim. Only one thread claims. */
-  private String cursor;
+  private volatile String cursor;
 
   QueueCalls(Calls calls, MessageQueue<?> queue) {
     this.calls = calls;
@@ -44,7 +44,11 @@ final class QueueCalls {
 
   void finish(List<Job<Bytes>> jobs) { sendInBatches("finish", jobs); }
 
-  void release(List<Job<Bytes>> jobs) { sendInBatches("release", jobs); }
+  void release(List<Job<Bytes>> jobs) {
+    // The cursor remembers that no message is due, so later messages would pass these ones.
+    if (!jobs.isEmpty()) cursor = null;
+    sendInBatches("release", jobs);
+  }
 
   void fail(Job<?> job, Throwable cause) {
     String reason = cause.toString();
