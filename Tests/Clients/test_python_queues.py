@@ -35,6 +35,10 @@ class QueueTest(PythonTest):
         self.addCleanup(self.stop.set)
         return pool.submit((keys or self.keys).consume, self.queue, handler or self.jobs.append, stop=self.stop, **options)
 
+    def hold(self, job: tenon.Job) -> None:
+        self.jobs.append(job)
+        self.stop.wait()
+
     def left(self) -> int:
         return len(list(self.keys.scan(tenon.Range.prefix((self.name,)))))
 
@@ -59,6 +63,19 @@ class Queues(QueueTest):
         eventually(lambda: self.left() == 0 or running.done())
         self.assertEqual(self.seen(), [(number, 1) for number in range(300)])
         self.assertLess(len(operations(proxy)), 400)
+
+    def test_idle_workers_get_the_messages_that_follow_a_slow_job(self) -> None:
+        self.consume(self.hold, workers=4)
+        for count in 1, 2, 3, 4:
+            self.enqueue(1)
+            eventually(lambda count=count: len(self.jobs) == count, what="an idle worker gets the message")
+
+    def test_a_generator_is_no_finished_job(self) -> None:
+        self.enqueue(1)
+        self.consume(lambda job: (yield job))
+        eventually(lambda: self.keys.failed_jobs(self.queue) or self.left() == 0)
+        (failed,) = self.keys.failed_jobs(self.queue)
+        self.assertIn("generator", failed.reason)
 
     def test_a_failing_job_uses_its_attempts_and_can_be_retried(self) -> None:
         def refuse(job) -> None:

@@ -93,14 +93,15 @@ def for_core(work: Callable[[AsyncTransaction], Awaitable[Result]]) -> Callable[
     return call
 
 
-def handler_for_core(handler: Callable[[Job[Message]], Awaitable[object]]) -> Callable[[Job[Message]], Awaitable[None]]:
+def handler_for_core(
+    handler: Callable[[Job[Message]], Awaitable[object]],
+) -> Callable[[Job[Message]], Awaitable[object]]:
     """Returns a handler whose job fails, instead of its consumer, if it awaits something that was cancelled."""
 
-    async def call(job: Job[Message]) -> None:
+    async def call(job: Job[Message]) -> object:
         try:
             running = handler(job)
-            if inspect.isawaitable(running):
-                await running
+            return await running if inspect.isawaitable(running) else running
         except asyncio.CancelledError as cause:
             if (task := asyncio.current_task()) and task.cancelling():
                 raise

@@ -92,15 +92,16 @@ def for_core(work: Callable[[Transaction], Result]) -> Callable[[Run], Awaitable
     return call
 
 
-def handler_for_core(handler: Callable[[Job[Message]], object]) -> Callable[[Job[Message]], Awaitable[None]]:
+def handler_for_core(handler: Callable[[Job[Message]], object]) -> Callable[[Job[Message]], Awaitable[object]]:
     """Returns a handler in the form that the core calls. A job must not count as done if its handler has not run."""
     problem = "the handler of a blocking client cannot be async: use an AsyncClient"
     if inspect.iscoroutinefunction(handler):
         raise TypeError(problem)
 
-    async def call(job: Job[Message]) -> None:
-        if inspect.isawaitable(handler(job)):
+    async def call(job: Job[Message]) -> object:
+        if inspect.isawaitable(result := handler(job)):
             raise TypeError(problem)
+        return result
 
     return call
 

@@ -6,6 +6,7 @@ One claim and one deletion are under way at a time, and each takes all jobs that
 """
 
 import functools
+import inspect
 import math
 import threading
 import time
@@ -167,6 +168,8 @@ class Consumer(Generic[Message]):
             with self._mutex:
                 held = self._schedule.start(time.monotonic())
                 alarm = None if held or self._schedule.is_stopping else self._for_workers.listen()
+                if held and self._schedule.wanted():
+                    self._for_claims.ring()
             if held:
                 await self._handle(held)
             elif alarm:
@@ -175,7 +178,9 @@ class Consumer(Generic[Message]):
     async def _handle(self, held: Held) -> None:
         is_done = False
         try:
-            await self._handler(held.decoded(self._queue))
+            result = await self._handler(held.decoded(self._queue))
+            if inspect.isgenerator(result) or inspect.isasyncgen(result):
+                raise TypeError("a handler cannot be a generator, because its body would never run")
             is_done = True
         except Exception as error:  # noqa: BLE001
             if self._is_grace_over:
