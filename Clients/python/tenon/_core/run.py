@@ -1,7 +1,7 @@
 """The reads and writes of one run of a transaction's function."""
 
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 
 from .._errors import Invalid, LockLost, MalformedValue, TenonError, TooLarge
 from .._values import Data, Item, Json, Range, bytes_in, described, error_in, item_in, step_json, to_base64, to_keys
@@ -135,7 +135,7 @@ class Run:
         answer = await self._send(guards, steps, is_write=bool(steps))
         if answer["succeeded"]:
             return None
-        await self._raise_if_final({bytes_in(step, "key") for step in steps if "amount" in step})
+        await self._raise_if_final(dict.fromkeys(bytes_in(step, "key") for step in steps if "amount" in step))
         return int(answer["version"])
 
     def _running(self) -> View:
@@ -143,12 +143,12 @@ class Run:
             raise Invalid("the transaction is over: use it only until its function returns")
         return self._view
 
-    async def _raise_if_final(self, added: set[bytes]) -> None:
+    async def _raise_if_final(self, added: Collection[bytes]) -> None:
         """Raises the error of a lock or an addition that fails at an instant at which all reads hold.
 
         This takes a second transaction, because a read of an adjusted key would end the sharing of its lock.
         """
-        keys = [*self._holders, *sorted(added - self._holders.keys())]
+        keys = list(dict.fromkeys([*self._holders, *added]))
         if not keys:
             return
         answer = await self._send([], [step_json("get", key) for key in keys], is_write=False)

@@ -267,7 +267,7 @@ public final class Transaction implements Reads {
    * transaction, because a read of an adjusted key would end the sharing of its lock.
    */
   private void throwIfFinal() {
-    var added = new TreeSet<Bytes>();
+    var added = new LinkedHashSet<Bytes>();
     for (Json step : steps) if (step.has("amount")) added.add(step.bytes("key"));
     List<Bytes> keys = Stream.concat(holders.keySet().stream(), added.stream()).distinct().toList();
     if (keys.isEmpty()) return;
