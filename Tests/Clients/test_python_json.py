@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, make_dataclass
 from datetime import UTC, datetime
 from decimal import Decimal
 from typing import Literal, NewType
+from unittest import mock
 from uuid import UUID
 
 from commands import PATIENCE
@@ -138,6 +139,13 @@ class Values(unittest.TestCase):
             with self.subTest(text[:40]), self.assertRaisesRegex(tenon.MalformedValue, words) as caught:
                 tenon.from_json(text, kind)
             self.assertNotIn("secret", str(caught.exception))
+
+    def test_a_simple_dataclass_is_read_back_only_if_a_value_has_another_type(self) -> None:
+        simple = make_dataclass("Simple", [("payer", str), ("cents", int)])
+        with mock.patch("tenon._json.faithful.from_json", side_effect=AssertionError):
+            self.assertEqual(tenon.to_json(simple("a/b", 5)), rb'{"cents":5,"payer":"a\/b"}')
+        for cents in "5", True, None:
+            self.assertRaises(TypeError, tenon.to_json, simple("a", cents))
 
     def test_values_without_json_are_refused(self) -> None:
         circle = []

@@ -5,8 +5,10 @@ JSON names no class. So in a field of the type `Deposit | Withdrawal`, a withdra
 
 import contextlib
 import dataclasses
+import functools
+import inspect
 import json
-from typing import NoReturn
+from typing import NoReturn, get_type_hints
 
 from .._errors import MalformedValue
 from .reader import from_json, parsed
@@ -81,10 +83,30 @@ def _require_readable(value: object, text: str | None = None) -> None:
     if isinstance(value, list | tuple | dict):
         for part in value.values() if isinstance(value, dict) else value:
             _require_readable(part)
-    elif dataclasses.is_dataclass(value):
+    elif dataclasses.is_dataclass(value) and not _is_simple(value):
         name = type(value).__name__
         try:
             read = from_json(text or _stored(value), type(value))
         except (MalformedValue, NameError, TypeError) as cause:
             raise TypeError(f"a {name} could not be read back from its JSON: {cause}") from cause
         require_same(value, read, name)
+
+
+def _is_simple(value: object) -> bool:
+    """Whether a dataclass has only texts, integers and bools of their declared types, which JSON cannot change."""
+    kind: type = type(value)
+    fields = _simple_fields(kind)
+    return bool(fields) and all(type(getattr(value, name)) is declared for name, declared in fields.items())
+
+
+@functools.lru_cache(maxsize=1024)
+def _simple_fields(kind: type) -> dict[str, type]:
+    """Returns no fields if any has another type, or if the class does more than to store them."""
+    try:
+        declared = get_type_hints(kind)
+        names = {field.name for field in dataclasses.fields(kind)}
+        only_stores = inspect.signature(kind).parameters.keys() == names and not hasattr(kind, "__post_init__")
+    except (NameError, TypeError, ValueError):
+        return {}
+    fields = {name: declared[name] for name in names}
+    return fields if only_stores and all(each in (str, int, bool) for each in fields.values()) else {}

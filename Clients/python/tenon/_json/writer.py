@@ -6,6 +6,7 @@ Stored receipts contain the digests of requests. So the text of a request must n
 import base64
 import dataclasses
 import enum
+import functools
 import json
 from datetime import datetime
 from decimal import Decimal
@@ -41,13 +42,19 @@ class Writer:
             case dict():
                 return self._object(named(value), depth)
         if dataclasses.is_dataclass(value) and not isinstance(value, type):
-            fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-            # Swift omits nil, so a new optional field changes no earlier request.
-            # A stored value keeps None, because a reader would replace a missing field with its default.
-            if self.is_request:
-                fields = {name: part for name, part in fields.items() if part is not None}
-            return self._object(fields, depth)
+            return self._dataclass(value, depth)
         return self._scalar(value)
+
+    def _dataclass(self, value: object, depth: int) -> str:
+        # Swift omits nil, so a new optional field changes no earlier request.
+        # A stored value keeps None, because a reader would replace a missing field with its default.
+        kind: type = type(value)
+        parts = [
+            label + self.text(part, depth + 1)
+            for name, label in _labels(kind)
+            if (part := getattr(value, name)) is not None or not self.is_request
+        ]
+        return f"{{{','.join(parts)}}}"
 
     def _object(self, members: dict[str, object], depth: int) -> str:
         parts = [f"{_quoted(name)}:{self.text(members[name], depth + 1)}" for name in sorted(members)]
@@ -71,6 +78,12 @@ class Writer:
             case bytes():
                 return _quoted(base64.b64encode(value).decode())
         raise TypeError(f"a {type(value).__name__} has no JSON: use a dataclass, a dict, a list or a string")
+
+
+@functools.lru_cache(maxsize=1024)
+def _labels(kind: type) -> list[tuple[str, str]]:
+    """Returns the sorted fields of a dataclass, each with the JSON that precedes its value."""
+    return sorted((field.name, f"{_quoted(field.name)}:") for field in dataclasses.fields(kind))
 
 
 def _quoted(text: str) -> str:
