@@ -8,8 +8,9 @@ import tenon.*;
  * The books of a small bank. Any number of processes can keep the same books, also in Swift and Python.
  *
  * <pre>
- * export TENON_URLS=http://127.0.0.1:7601 TENON_TOKEN=$(tenon access token create shop)
- * java -cp "$(Clients/java/build)" Examples/Ledger/java/Ledger.java open a1 alice DE01 5000
+ * export TENON_URLS=http://127.0.0.1:7601
+ * token=$(tenon access token create shop)
+ * TENON_TOKEN=$token java -cp "$(Clients/java/build)" Examples/Ledger/java/Ledger.java open a1 alice DE01 5000
  * </pre>
  */
 public final class Ledger {
