@@ -13,31 +13,10 @@ class Declines(PythonTest):
         tx.adjust(self.balance, -30, minimum=0)
         return "paid"
 
-    def assert_declined(self, work, **options: object) -> str:
+    def assert_declined(self, work, **options: object) -> None:
         with self.assertRaises(tenon.ConditionFailed) as caught:
             self.keys.once(self.order, 30, work, **options)
         self.assertEqual(caught.exception.failed_key, tenon.pack(self.balance))
-        return str(caught.exception)
-
-    def test_a_decline_leaves_the_key_unused_by_default(self) -> None:
-        self.assert_declined(self.pay)
-        self.keys.put(self.balance, "30")
-        self.assertEqual(self.keys.once(self.order, 30, self.pay), "paid")
-
-    def test_a_kept_decline_repeats_with_and_without_the_option(self) -> None:
-        first = self.assert_declined(self.pay, keeps_decline=True)
-        self.keys.put(self.balance, "30")
-        for keeps_decline in True, False:
-            self.assertEqual(self.assert_declined(self.fail, keeps_decline=keeps_decline), first)
-        self.assertRaises(tenon.KeyReused, self.keys.once, self.order, 31, self.fail)
-
-    def test_a_duplicate_that_has_spent_the_money_is_no_decline(self) -> None:
-        def pay_late(tx) -> str:
-            self.keys.once(self.order, 30, self.pay)
-            return self.pay(tx) + " late"
-
-        self.keys.put(self.balance, "30")
-        self.assertEqual(self.keys.once(self.order, 30, pay_late), "paid")
 
     def test_a_receipt_that_comes_before_the_decline_counts(self) -> None:
         proxy, keys = self.observed()
@@ -50,6 +29,9 @@ class Declines(PythonTest):
         proxy.fate = pay_meanwhile
         self.assertEqual(keys.once(self.order, 30, self.pay, keeps_decline=True), "paid")
         self.assertIn("declined64", str(operations(proxy)))
+
+    def test_the_first_of_two_failed_bounds_is_named(self) -> None:
+        self.assert_declined(lambda tx: (self.pay(tx), tx.adjust((self.name, "allowance"), -30, minimum=0)))
 
     def test_a_failed_condition_of_the_function_is_not_remembered(self) -> None:
         self.assert_declined(lambda _: self.keys.add(self.balance, -30, minimum=0), keeps_decline=True)

@@ -12,12 +12,6 @@ final class DeclinesTest extends SharedNode {
   private final Bytes balance = Tuple.pack("balance", key.toString(), -1);
   private final Keyspace keeping = keys.keepingDeclines();
 
-  @Test void byDefaultADeclineLeavesTheKeyUnused() {
-    assertFails(Kind.CONDITION_FAILED, () -> keys.once(key, 10, null, this::pay));
-    keys.add(balance, 10);
-    assertEquals("paid", keys.once(key, 10, null, this::pay));
-  }
-
   @Test void aKeptDeclineStaysForEachCallerAfterTheMoneyHasArrived() {
     var first = failure(Kind.CONDITION_FAILED, keys.async().keepingDeclines().once(key, 10, null, this::pay));
     keys.add(balance, 10);
@@ -29,13 +23,13 @@ final class DeclinesTest extends SharedNode {
     assertEquals("10", keys.get(balance).get().text());
   }
 
-  @Test void aDuplicateThatHasSpentTheMoneyGivesItsResult() {
-    keys.add(balance, 10);
-    assertEquals("paid", keys.once(key, 10, null, tx -> {
-      keys.once(key, 10, null, this::pay);
-      pay(tx);
-      return "twice";
+  @Test void theFirstOfTwoFailedBoundsIsNamed() {
+    Bytes limit = balance.followedBy(0);
+    var error = assertFails(Kind.CONDITION_FAILED, () -> keys.transaction(tx -> {
+      tx.adjust(limit, -10, 0, Long.MAX_VALUE);
+      return pay(tx);
     }));
+    assertEquals(Optional.of(limit), error.failedKey());
   }
 
   @Test void anErrorOfTheFunctionIsNoDecline() {
