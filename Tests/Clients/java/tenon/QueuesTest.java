@@ -38,6 +38,32 @@ final class QueuesTest extends SharedNode {
     for (int number = 0; number < 200; number++) assertEquals(number, jobs.take().message());
   }
 
+  @Test void leasesAreExtendedConcurrentlyUpToABound() throws Exception {
+    int bound = 64, workers = bound + 6;
+    List<Json> claimed = IntStream.range(0, workers).mapToObj(number -> new Json().with("id", "job" + number)
+        .with("job", Bytes.of("job" + number)).with("attempt", 1).with("message", "1")).toList();
+    var unclaimed = new ConcurrentLinkedQueue<>(List.of(claimed));
+    Set<String> extended = ConcurrentHashMap.newKeySet();
+    try (var node = new FakeNode(1); var slow = new Tenon(List.of(node.url()), "token")) {
+      node.behaviour = asked -> {
+        Json request = Json.parse(new Bytes(asked.body()).text());
+        boolean isExtension = request.text("op").equals("extend");
+        if (isExtension) extended.add(request.text("job"));
+        if (isExtension && gate.getCount() > 0) return;
+        List<Json> next = Objects.requireNonNullElse(unclaimed.poll(), List.of());
+        byte[] answer = Json.encoded(new Json().with("ok", true).with("held", true).with("jobs", next)).array;
+        asked.send(FakeNode.frame(asked.id(), 200, 0, new byte[0], answer));
+      };
+      Keyspace patient = slow.keyspace("default").withTimeout(PATIENCE);
+      patient.consume(queue, workers, Duration.ofSeconds(6), job -> Thread.sleep(FOREVER.toMillis()));
+      assertTimeoutPreemptively(Duration.ofSeconds(20), () -> await(() -> extended.size() >= bound));
+      Thread.sleep(300);
+      assertEquals(bound, extended.size());
+      gate.countDown();
+      await(() -> extended.size() == workers);
+    }
+  }
+
   @Test void aMessageWaitsUntilItIsDue() throws InterruptedException {
     long start = System.nanoTime();
     keys.transaction(tx -> {

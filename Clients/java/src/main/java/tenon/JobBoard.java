@@ -128,13 +128,19 @@ final class JobBoard {
     });
   }
 
-  /** Returns the job whose lease is next to be extended; null after a stop, when all handlers have ended. */
+  /**
+   * Returns a job whose lease must be extended, and does not return it again before {@link #extended}. Returns null
+   * after a stop, when all handlers have ended.
+   */
   Running awaitExtension() {
     return locked(() -> {
       while (!isOver()) {
         Running first = running.stream().min(Comparator.comparingLong(each -> each.extensionDueAt)).orElse(null);
         long now = Transport.now();
-        if (first != null && first.extensionDueAt <= now) return first;
+        if (first != null && first.extensionDueAt <= now) {
+          first.extensionDueAt = NEVER;
+          return first;
+        }
         // A job that starts during this wait is not due before its end, or only just.
         await(forLeases, Math.min(first == null ? NEVER : first.extensionDueAt, now + extensionInterval / 2 + 1));
       }
@@ -145,8 +151,13 @@ final class JobBoard {
   /** Notes an extension that was sent at {@code sentAt}. */
   void extended(Running job, long sentAt, boolean isHeld) {
     boolean isHung = System.nanoTime() - job.startedAtNanos > EXTENDING_NANOS_MAX;
-    change(() -> job.extensionDueAt = isHeld && !isHung ? sentAt + extensionInterval : NEVER);
+    change(() -> {
+      job.extensionDueAt = isHeld && !isHung ? sentAt + extensionInterval : NEVER;
+      forLeases.signal();
+    });
   }
+
+  boolean isRunning(Running job) { return locked(() -> running.contains(job)); }
 
   private boolean isOver() { return isStopping && running.isEmpty(); }
 

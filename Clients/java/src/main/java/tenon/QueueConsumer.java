@@ -14,8 +14,10 @@ import tenon.TenonException.Kind;
  * outages, and ends by itself only after an error that a repetition cannot cure.
  */
 public final class QueueConsumer implements AutoCloseable {
+  /** The largest number of leases that are being extended at one time. */
+  private static final int EXTENSIONS_MAX = 64;
   private static final int WORKERS_MAX = 1_024;
-  private static final long OUTAGE_PAUSE_MILLIS = 200, CLOSE_MILLIS_MAX = 30_000;
+  private static final long OUTAGE_PAUSE_MILLIS = 200, CLOSE_MILLIS_MAX = 30_000, IDLE_MILLIS_MAX = 30_000;
   private static final Set<Kind> PASSING_KINDS = EnumSet.of(
       Kind.UNAVAILABLE, Kind.OVERLOADED, Kind.CONFLICT, Kind.DISK_FULL, Kind.SESSION_EXPIRED, Kind.HISTORY_GONE);
 
@@ -38,7 +40,7 @@ public final class QueueConsumer implements AutoCloseable {
     board = new JobBoard(workers, queue.attemptsMax(), lease);
     addThread("tenon-claim", this::claim);
     addThread("tenon-finish", this::finish);
-    addThread("tenon-extend", this::extend);
+    addThread("tenon-leases", this::keepLeases);
     for (int count = 0; count < workers; count++) addThread("tenon-worker", this::work);
   }
 
@@ -112,13 +114,17 @@ public final class QueueConsumer implements AutoCloseable {
   private void addThread(String name, Runnable loop) {
     runningThreads.incrementAndGet();
     threads.add(lifetime.thread(name, () -> {
-      try {
-        loop.run();
-      } catch (RuntimeException | Error error) {
-        stopWith(error);
-      }
+      runOrStop(loop);
       if (runningThreads.decrementAndGet() == 0) end.complete(failure.get());
     }));
+  }
+
+  private void runOrStop(Runnable work) {
+    try {
+      work.run();
+    } catch (RuntimeException | Error error) {
+      stopWith(error);
+    }
   }
 
   private void claim() {
@@ -168,12 +174,34 @@ public final class QueueConsumer implements AutoCloseable {
     }
   }
 
-  private void extend() {
-    for (Running next = board.awaitExtension(); next != null; next = board.awaitExtension()) {
-      Running running = next;
+  /** The pool starts its threads on demand, so a consumer with quick handlers has none. */
+  private void keepLeases() {
+    var pool = new ThreadPoolExecutor(EXTENSIONS_MAX, EXTENSIONS_MAX, IDLE_MILLIS_MAX, TimeUnit.MILLISECONDS,
+        new LinkedBlockingQueue<>(), work -> lifetime.thread("tenon-extend", work));
+    pool.allowCoreThreadTimeOut(true);
+    try {
+      for (Running next = board.awaitExtension(); next != null; next = board.awaitExtension()) {
+        Running running = next;
+        pool.execute(() -> runOrStop(() -> extend(running)));
+      }
+    } finally {
+      pool.shutdown();
+    }
+    try {
+      pool.awaitTermination(CLOSE_MILLIS_MAX, TimeUnit.MILLISECONDS);
+    } catch (InterruptedException interrupt) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  private void extend(Running running) {
+    while (board.isRunning(running)) {
       long sentAt = Transport.now();
-      boolean hasFailed = !succeeds(() -> board.extended(running, sentAt, queue.extend(running.job, lease)));
-      if (hasFailed && board.isStopping()) board.extended(running, sentAt, !lifetime.isOver());
+      if (succeeds(() -> board.extended(running, sentAt, queue.extend(running.job, lease)))) return;
+      if (board.isStopping()) {
+        board.extended(running, sentAt, !lifetime.isOver());
+        return;
+      }
     }
   }
 
