@@ -31,7 +31,12 @@ class Declines(PythonTest):
         self.assertIn("declined64", str(operations(proxy)))
 
     def test_the_first_of_two_failed_bounds_is_named(self) -> None:
-        self.assert_declined(lambda tx: (self.pay(tx), tx.adjust((self.name, "allowance"), -30, minimum=0)))
+        def work(tx) -> None:
+            tx.adjust((self.name, "allowance"), 10)
+            self.pay(tx)
+            tx.adjust((self.name, "allowance"), -30, minimum=0)
+
+        self.assert_declined(work)
 
     def test_a_failed_condition_of_the_function_is_not_remembered(self) -> None:
         self.assert_declined(lambda _: self.keys.add(self.balance, -30, minimum=0), keeps_decline=True)
@@ -41,8 +46,8 @@ class Declines(PythonTest):
         wrong = self.name, "wrong"
 
         def pay_both(tx) -> None:
-            self.pay(tx)
             tx.add(wrong, 30)
+            self.pay(tx)
 
         self.keys.put(wrong, "100.50")
         for call in lambda: self.keys.once(self.order, 30, pay_both, keeps_decline=True), lambda: self.keys.add(wrong, 1):

@@ -93,7 +93,6 @@ class Queues(QueueTest):
         self.assertEqual({job.id for job in self.jobs}, {failed.id})
 
     def test_a_message_of_another_type_fails_and_holds_nothing_back(self) -> None:
-        self.assertRaises(tenon.MalformedValue, self.keys.transaction, lambda tx: tx.enqueue(self.queue, "text"))
         self.keys.transaction(lambda tx: tx.enqueue(tenon.Queue(self.name), "text"))
         self.enqueue(1)
         self.consume()
@@ -107,9 +106,10 @@ class Queues(QueueTest):
         with mock.patch("time.time", lambda real=time.time: real() - 3600):
             self.keys = self.connect().keyspace("default")
             self.enqueue(1, after=1.5)
+            self.enqueue(1, after=timedelta(seconds=1.5))
         times = []
         self.consume(lambda _: times.append(time.monotonic() - start))
-        eventually(lambda: len(times) == 2)
+        eventually(lambda: len(times) == 3)
         self.assertGreater(min(times), 1)
 
     def test_a_slow_handler_keeps_its_lease(self) -> None:

@@ -1,13 +1,13 @@
 """The calls that never wait, which are the same in both clients."""
 
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from ._core import queues
 from ._core.lock import Holding
 from ._core.run import Run
 from ._core.watch import Follower
 from ._queues import Message, Queue
-from ._values import INT_MAX, INT_MIN, Data, addition_json, step_json, to_base64
+from ._values import INT_MAX, INT_MIN, Data, addition_json, amount_json, step_json, to_base64
 
 
 class BaseLock:
@@ -74,14 +74,19 @@ class BaseTransaction:
 
     def adjust(self, key: Data, amount: int, *, minimum: int = INT_MIN, maximum: int = INT_MAX) -> None:
         """Adds like `add`, without waiting for other transactions that adjust the key."""
-        self._run.write(step_json("adjust", key, amount=amount, min=minimum, max=maximum))
+        self._run.write(step_json("adjust", key) | amount_json(amount, (minimum, maximum)))
 
     def append(self, prefix: Data, value: Data) -> None:
         """Stores a value under a new key, in the order of commits. The run cannot read it."""
         self._run.write({"op": "append", "prefix64": to_base64(prefix), "value64": to_base64(value)})
 
     def enqueue(
-        self, queue: Queue[Message], message: Message, *, due: datetime | None = None, after: float | None = None
+        self,
+        queue: Queue[Message],
+        message: Message,
+        *,
+        due: datetime | None = None,
+        after: float | timedelta | None = None,
     ) -> None:
         """Adds a message to a queue. No worker gets it before `due`, or before `after` has passed since the commit."""
         queues.enqueue(self._run, queue, message, due, after)

@@ -22,6 +22,8 @@ def new_sender(
     """Checks the settings of a client, without a lookup or a connection."""
     checked = _endpoints.parsed(endpoints, bool(ca or certificate), allow_plain_http)
     tls = TlsFiles(ca, certificate) if any(endpoint.has_tls for endpoint in checked) else None
+    if not isinstance(token, str):
+        raise TypeError(f"the token is a {type(token).__name__}: pass the text from `tenon access token create`")
     token = token.strip()
     if not (token.isascii() and token.isprintable()):
         raise ValueError("the token has a character that no token has")

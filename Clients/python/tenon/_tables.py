@@ -2,6 +2,7 @@
 
 import copy
 import dataclasses
+import enum
 import types
 import typing
 from collections.abc import Iterable
@@ -11,7 +12,7 @@ from typing import Any, Generic, Self, TypeVar, overload
 from uuid import UUID
 
 from ._json.faithful import to_json
-from ._json.reader import from_json
+from ._json.reader import from_json, type_name
 from ._json.scalars import instant_from_text, unix_milliseconds
 from ._tuples import Part, pack
 from ._values import Json, Range
@@ -33,6 +34,7 @@ class Field:
             raise ValueError("a field needs a name, and its type can be float, UUID or datetime")
         self.path = path
         self.type = type
+        self._declared: Any = type
 
     def _json(self) -> object:
         if self.type is None:
@@ -40,7 +42,10 @@ class Field:
         return {"path": self.path, "type": _TYPE_NAMES[self.type]}
 
     def _plain(self, value: object) -> Any:
-        """Returns a value as a record has it in JSON."""
+        """Returns a value as a record has it in JSON. Refuses a value that no record can have."""
+        if value is not None and not _fits(value, self._declared):
+            problem = f"the field {'.'.join(self.path)} has the type {type_name(self._declared)}"
+            raise TypeError(f"{problem}, so no record matches this {type(value).__name__}: convert the value")
         if type(value) in (str, int):
             return value
         plain = from_json(to_json(value), object)
@@ -119,7 +124,9 @@ class Table(Generic[Record]):
         if field.type is None and annotation is Decimal:
             remedy = "store whole minor units, or accept rounding with Field(…, type=float)"
             raise TypeError(f"a key cannot contain the Decimal {'.'.join(field.path)}: {remedy}")
-        return Field(*field.path, type=field.type or (annotation if annotation in _TYPE_NAMES else None))
+        typed = Field(*field.path, type=field.type or (annotation if annotation in _TYPE_NAMES else None))
+        typed._declared = field.type or annotation
+        return typed
 
 
 class Found(list[Record]):
@@ -140,6 +147,25 @@ def _annotation(kind: Any, path: tuple[str, ...]) -> Any:
             raise ValueError(f"{kind.__name__} has no field {name}")
         kind = _bare(typing.get_type_hints(kind)[name])
     return kind
+
+
+def _fits(value: object, kind: Any) -> bool:
+    """Whether a value has a type, or is the stored form of a UUID, a datetime or a member of an enum."""
+    if type(value) is kind or kind is Any:
+        return True
+    origin, arguments = typing.get_origin(kind), typing.get_args(kind)
+    if origin in (types.UnionType, typing.Union):
+        return any(_fits(value, _bare(each)) for each in arguments)
+    if origin is typing.Literal:
+        return any(_fits(value, type(each)) for each in arguments)
+    if kind in (int, float):
+        return isinstance(value, int if kind is int else int | float | Decimal) and not isinstance(value, bool)
+    if kind in (UUID, datetime):
+        return isinstance(value, kind | str)
+    if isinstance(kind, enum.EnumType):
+        members: Iterable[enum.Enum] = kind
+        return any(type(value) is type(each.value) and value == each.value for each in members)
+    return not isinstance(kind, type) or isinstance(value, kind)
 
 
 def _bare(kind: Any) -> Any:

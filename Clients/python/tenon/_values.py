@@ -5,6 +5,7 @@ import contextlib
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import Any, Self, TypeAlias, TypeVar, overload
 
 from ._errors import KINDS, ConditionFailed, KeyReused, MalformedValue, Outcome, TenonError
@@ -63,6 +64,8 @@ def described(key: bytes) -> str:
 
 def milliseconds(seconds: float) -> int:
     """Rounds up, so that a short time stays positive."""
+    if isinstance(seconds, timedelta):
+        raise TypeError("this time is a number of seconds, not a timedelta: pass its total_seconds()")
     return math.ceil(seconds * 1000)
 
 
@@ -174,10 +177,19 @@ def step_json(op: str, key: Data, expires_in: float | None = None, **fields: obj
     return {"op": op, "key64": to_base64(key)} | fields | lifetime
 
 
+def amount_json(amount: int, bounds: tuple[int, int]) -> Json:
+    """Returns the fields of an addition or an adjustment."""
+    for name, number in ("amount", amount), ("minimum", bounds[0]), ("maximum", bounds[1]):
+        if not isinstance(number, int) or isinstance(number, bool):
+            remedy = "count money in whole minor units, such as 10050 cents for 100.50"
+            raise TypeError(f"the {name} must be an int, not a {type(number).__name__}: {remedy}")
+    return {"amount": amount, "min": bounds[0], "max": bounds[1]}
+
+
 def addition_json(key: Data, amount: int, bounds: tuple[int, int], expires_in: float | None, keep_expiry: bool) -> Json:
     """Returns an addition, as a request or as a step."""
     keeping = {} if expires_in is None and keep_expiry else {"keepLifetime": keep_expiry}
-    return step_json("add", key, expires_in, amount=amount, min=bounds[0], max=bounds[1]) | keeping
+    return step_json("add", key, expires_in) | amount_json(amount, bounds) | keeping
 
 
 def item_in(answer: Json, key: bytes) -> Item | None:
@@ -191,6 +203,7 @@ def error_in(answer: Json, request: Json | None = None) -> TenonError:
     """Returns the error of a failed request."""
     outcome = Outcome.NOT_APPLIED if answer.get("outcome") == "notApplied" else Outcome.UNKNOWN
     kind, message = KINDS.get(answer.get("error", ""), TenonError), answer.get("message", "")
+    message = message.replace("call buildIndexes", "call build_indexes")
     if kind in (ConditionFailed, KeyReused, MalformedValue) and request and "key64" in request:
         key = bytes_in(request, "key")
         return kind(message, outcome, key, item_in(answer, key))

@@ -2,11 +2,12 @@
 
 import asyncio
 import contextlib
+import functools
 import inspect
 import weakref
-from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Generator, Iterable
 from types import TracebackType
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 
 from .._bases import BaseLock, BaseTransaction, BaseWatch
 from .._changes import Event
@@ -17,15 +18,45 @@ from .._queues import Job, Message
 from .._tables import Found, Record, Table
 from .._values import ALL, Data, Item, Range
 
+Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")
 Scope = TypeVar("Scope", bound=contextlib.AbstractAsyncContextManager[Any, None])
+
+
+def _must_complete(
+    write: Callable[Concatenate["AsyncTransaction", Arguments], Coroutine[Any, Any, None]],
+) -> Callable[Concatenate["AsyncTransaction", Arguments], Coroutine[Any, Any, None]]:
+    """Notes a write at its call, because its body never runs without an await. A cancelled write stays open."""
+
+    @functools.wraps(write)
+    def call(
+        tx: "AsyncTransaction", /, *arguments: Arguments.args, **options: Arguments.kwargs
+    ) -> Coroutine[Any, Any, None]:
+        @functools.wraps(write)
+        async def complete() -> None:
+            try:
+                await write(tx, *arguments, **options)
+            except Exception:
+                tx._open_writes.remove(write.__name__)
+                raise
+            tx._open_writes.remove(write.__name__)
+
+        tx._open_writes.append(write.__name__)
+        return complete()
+
+    return call
 
 
 class AsyncTransaction(BaseTransaction):
     """Like `Transaction`. Calls that read are awaited, and can overlap. This includes the writes of tables.
 
     The other writes are kept for the commit, so they need no await.
+    If the function returns before one of its writes has completed, the transaction raises `TypeError`.
     """
+
+    def __init__(self, run: Run) -> None:
+        super().__init__(run)
+        self._open_writes: list[str] = []
 
     async def get(self, key: Data) -> Item | None:
         """Reads a key. Returns None if the key has no value."""
@@ -63,18 +94,22 @@ class AsyncTransaction(BaseTransaction):
         search = tables.Search(index, values, start, end, limit, after, reverse)
         return await tables.find_within(self._run, table, search)
 
+    @_must_complete
     async def insert_into(self, table: Table[Record], *records: Record) -> None:
         """Stores new records. Raises `NotUnique` if an ID or a unique value is in use."""
         await tables.insert(self._run, table, records)
 
+    @_must_complete
     async def put_into(self, table: Table[Record], *records: Record) -> None:
         """Stores or replaces records. A dataclass keeps the stored fields that it lacks, but a dict does not."""
         await tables.put(self._run, table, records)
 
+    @_must_complete
     async def delete_from(self, table: Table[Any], *ids: object) -> None:
         """Deletes the records with these IDs, if they exist."""
         await tables.delete(self._run, table, ids)
 
+    @_must_complete
     async def finish(self, job: Job[Any]) -> None:
         """Deletes a job with the other writes, so they happen exactly once. Raises `LockLost` if it is gone."""
         await queues.finish(self._run, job)
@@ -84,11 +119,16 @@ def for_core(work: Callable[[AsyncTransaction], Awaitable[Result]]) -> Callable[
     """Returns an application's function in the form that the core calls."""
 
     async def call(run: Run) -> Result:
-        running = work(AsyncTransaction(run))
+        tx = AsyncTransaction(run)
+        running = work(tx)
         # A plain function would take the coroutine of a read for its result.
         if not inspect.isawaitable(running):
             raise TypeError("the function of an AsyncClient's transaction must be async")
-        return await running
+        result = await running
+        if tx._open_writes:
+            call = f"tx.{tx._open_writes[0]}(…)"
+            raise TypeError(f"the function has returned before {call} completed, so nothing is written: await the call")
+        return result
 
     return call
 

@@ -4,12 +4,12 @@ import base64
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any
 
-from .._errors import LockLost
+from .._errors import LockLost, MalformedValue
 from .._json.faithful import require_same, to_json
-from .._json.reader import from_json
+from .._json.reader import from_json, type_name
 from .._json.scalars import unix_milliseconds
 from .._queues import FailedJob, Job, Message, Queue
 from .._values import Json, bytes_in, milliseconds, step_json, to_base64
@@ -23,18 +23,32 @@ _BLOCK_SECONDS = 1.0
 _REASON_CHARACTERS_MAX = 200
 
 
-def enqueue(run: Run, queue: Queue[Message], message: Message, due: datetime | None, after: float | None) -> None:
+def enqueue(
+    run: Run, queue: Queue[Message], message: Message, due: datetime | None, after: float | timedelta | None
+) -> None:
     """Adds a message to a run. It refuses a message that no consumer could read."""
     if due is not None and after is not None:
         raise ValueError("a message has either `due` or `after`")
-    text = to_json(message)
-    if queue.kind is not object:
-        require_same(message, from_json(text, queue.kind), "the message")
-    step = {"op": "enqueue", "queue": queue.name, "message64": to_base64(text)}
+    if not isinstance(due, datetime | None):
+        raise TypeError(f"`due` is a datetime, not a {type(due).__name__}: for a delay, pass after=seconds")
+    if not isinstance(after, int | float | timedelta | None):
+        raise TypeError(f"`after` is seconds or a timedelta, not a {type(after).__name__}: for an instant, pass `due`")
+    step = {"op": "enqueue", "queue": queue.name, "message64": to_base64(_encoded(queue, message))}
     if after is not None:
-        run.write_delayed(step, after)
+        run.write_delayed(step, after.total_seconds() if isinstance(after, timedelta) else after)
     else:
         run.write(step if due is None else step | {"dueAtMs": max(unix_milliseconds(due), 0)})
+
+
+def _encoded(queue: Queue[Message], message: Message) -> bytes:
+    text = to_json(message)
+    if queue.kind is not object:
+        try:
+            require_same(message, from_json(text, queue.kind), "the message")
+        except (MalformedValue, TypeError) as cause:
+            rule = f"the queue {queue.name} takes messages of the type {type_name(queue.kind)}"
+            raise TypeError(f"{rule}, which this {type(message).__name__} does not fit: {cause}") from cause
+    return text
 
 
 async def finish(run: Run, job: Job[Any]) -> None:

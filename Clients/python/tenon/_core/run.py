@@ -3,7 +3,7 @@
 import threading
 from collections.abc import Callable, Collection, Iterable
 
-from .._errors import Invalid, LockLost, MalformedValue, TenonError, TooLarge
+from .._errors import Invalid, LockLost, TenonError, TooLarge
 from .._values import Data, Item, Json, Range, bytes_in, described, error_in, item_in, step_json, to_base64, to_keys
 from .calls import PAGE_ITEMS, Calls
 from .view import View, up_to
@@ -154,17 +154,12 @@ class Run:
         answer = await self._send([], [step_json("get", key) for key in keys], is_write=False)
         if not answer["succeeded"]:
             return
-        errors = []
-        for key, result in zip(keys, answer["results"], strict=True):
-            current = item_in(result, key)
-            if key in self._holders and (current is None or current.value != self._holders[key]):
+        stored = {key: item_in(result, key) for key, result in zip(keys, answer["results"], strict=True)}
+        for key, holder in self._holders.items():
+            if (current := stored[key]) is None or current.value != holder:
                 raise LockLost(f"the lock {described(key)} has expired or was deleted", failed_key=key)
-            if key in added and (error := self._view.replay(key, current)[1]):
-                error.current = current if error.failed_key else None
-                errors.append(error)
-        # A business key can remember a failed bound for ever, so a wrong value goes first.
-        if errors:
-            raise next((error for error in errors if isinstance(error, MalformedValue)), errors[0])
+        if error := self._view.failed_addition(stored):
+            raise error
 
     async def _send(self, guards: list[Json], steps: list[Json], is_write: bool) -> Json:
         """Runs steps on the condition that the guards and all reads hold."""

@@ -10,6 +10,7 @@ from .._errors import Invalid, MalformedValue
 from .._json.faithful import to_json
 from .._json.reader import from_json
 from .._tables import Found, Record, Table
+from .._tuples import unpack
 from .._values import Item, Json, bytes_in, to_base64
 from .calls import PAGE_ITEMS, Calls
 from .reads import Reads
@@ -34,7 +35,7 @@ async def get_many(source: Reads | Run, table: Table[Record], ids: Iterable[obje
     if isinstance(ids, str):
         raise TypeError("expected several IDs, not one text: pass a list, or call get_from")
     items = await source.get_many([table.key(id) for id in ids])
-    return [item.decoded(table.kind) if item else None for item in items]
+    return [_decoded(table, item.key, item.value) if item else None for item in items]
 
 
 async def find(reads: Reads, table: Table[Record], search: Search) -> Found[Record]:
@@ -113,6 +114,15 @@ def _encoded(table: Table[Record], record: Record) -> bytes:
     return to_json(record)
 
 
+def _decoded(table: Table[Record], key: bytes, value: bytes) -> Record:
+    try:
+        return from_json(value, table.kind)
+    except MalformedValue as cause:
+        problem = f"the record {unpack(key)[-1]!r} of the table {table.name} is no {table.kind.__name__} ({cause})"
+        remedy = "" if table.kind is dict else ": give a new field a default, and keep the types of stored fields"
+        raise MalformedValue(problem + remedy, failed_key=key) from cause
+
+
 def _known(table: Table[Any], stored: Item | None) -> Json:
     """Returns the field `known`, unless the program knows all of the stored record."""
     if stored is None or table.kind is dict:
@@ -134,7 +144,7 @@ async def _find(ask: Callable[[Json], Awaitable[Json]], table: Table[Record], se
     while len(found) != search.limit:
         limit = PAGE_ITEMS if search.limit is None else min(search.limit - len(found), PAGE_ITEMS)
         answer = await ask(operation | {"limit": limit} | ({} if found.next is None else {"after": found.next}))
-        found.extend(from_json(bytes_in(item, "value"), table.kind) for item in answer["items"])
+        found.extend(_decoded(table, bytes_in(item, "key"), bytes_in(item, "value")) for item in answer["items"])
         found.next = answer.get("next")
         if found.next is None:
             break
@@ -144,7 +154,8 @@ async def _find(ask: Callable[[Json], Awaitable[Json]], table: Table[Record], se
 def _bounds(table: Table[Any], search: Search) -> Json:
     """Returns the fields `is`, or `from` and `to`."""
     if (fields := table._indexes.get(search.index)) is None:
-        raise Invalid(f"the table {table.name} declares no index {search.index}")
+        declared = ", ".join(table._indexes) or "none"
+        raise Invalid(f"the table {table.name} declares no index {search.index}; its indexes: {declared}")
 
     def plain(given: object) -> object:
         values = given if isinstance(given, tuple) else (given,)

@@ -1,5 +1,7 @@
 """The keys as one run of a transaction sees them: its reads, and on top of them its writes."""
 
+from collections.abc import Mapping
+
 from .._errors import Invalid, TenonError
 from .._values import Item, Json, Range, bytes_in, covers, described, has_bytes, merged, range_in, range_json, to_base64
 from .additions import added
@@ -29,27 +31,29 @@ class View:
             self.reads[key] = item
 
     def write(self, step: Json) -> None:
-        """Takes a step. No read sees a receipt, an append or a message."""
+        """Takes a step."""
         self.steps.append(step)
-        if step["op"] != "receipt" and has_bytes(step, "key"):
+        if _writes_key(step):
             self._steps_of_key.setdefault(bytes_in(step, "key"), []).append(step)
 
     def item(self, key: bytes) -> Item | None:
         """Returns a known key after the writes so far."""
         item = self.reads.get(key)
-        return self.replay(key, item)[0] if key in self._steps_of_key else item
-
-    def replay(self, key: bytes, item: Item | None) -> tuple[Item | None, TenonError | None]:
-        """Returns a stored item after the writes so far, and the error of the first addition that fails."""
-        error: TenonError | None = None
         for step in self._steps_of_key.get(key, ()):
-            if "amount" not in step:
-                item = Item(key, bytes_in(step, "value"), 0) if step["op"] == "put" else None
-            elif isinstance(result := added(key, item, step), Item):
+            if not isinstance(result := _after(step, key, item), TenonError):
                 item = result
-            else:
-                error = error or result
-        return item, error
+        return item
+
+    def failed_addition(self, stored: Mapping[bytes, Item | None]) -> TenonError | None:
+        """Returns the error of the first step that fails. `stored` has all keys to which the run adds."""
+        items = dict(stored)
+        for step in filter(_writes_key, self.steps):
+            if (key := bytes_in(step, "key")) in items:
+                if isinstance(result := _after(step, key, items[key]), TenonError):
+                    result.current = stored[key] if result.failed_key else None
+                    return result
+                items[key] = result
+        return None
 
     def take_page(self, stored: list[Item], passed: Range, limit: int | None, reverse: bool) -> list[Item]:
         """Takes the page that ends `passed`, and returns the first items of all of `passed`."""
@@ -112,6 +116,18 @@ class View:
 def up_to(last: bytes, keys: Range, reverse: bool) -> Range:
     """Returns the part of a range that a scan has passed with the key `last`."""
     return Range(last, keys.end) if reverse else Range(keys.start, last + b"\0")
+
+
+def _writes_key(step: Json) -> bool:
+    """No read sees a receipt, an append or a message."""
+    return step["op"] != "receipt" and has_bytes(step, "key")
+
+
+def _after(step: Json, key: bytes, item: Item | None) -> Item | TenonError | None:
+    """Returns a key after a step, or the error of an addition."""
+    if "amount" in step:
+        return added(key, item, step)
+    return Item(key, bytes_in(step, "value"), 0) if step["op"] == "put" else None
 
 
 def _read_json(key: bytes, item: Item | None) -> Json:

@@ -49,6 +49,11 @@ def converted(part: object, kind: object) -> Any:
         raise MalformedValue("the value is nested too deeply") from None
 
 
+def type_name(kind: object) -> str:
+    """Returns a type for a message."""
+    return kind.__name__ if isinstance(kind, type) else str(kind)
+
+
 def _refuse(text: str) -> None:
     raise ValueError(f"JSON has no {text}")
 
