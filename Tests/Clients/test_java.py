@@ -37,6 +37,7 @@ class Java(OneNodeTest):
         """Runs the tests of a class, which must leave no process and no file. Returns their report."""
         folder = self.folder()
         environment = os.environ | {"NODE_URL": self.cluster.origins["n1"], "NODE_TOKEN": self.cluster.admin}
+        environment["NODE_OWN_URL"] = "http://" + self.cluster.environment["TENON_ENDPOINTS"].split(",")[0]
         # The extension must not pass such variables on to its commands.
         environment["TENON_ENDPOINTS"] = f"127.0.0.1:{free_port()}"
         java = program, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", f"-Djava.io.tmpdir={folder}", *settings
@@ -59,6 +60,9 @@ class Java(OneNodeTest):
 
     def test_declines(self) -> None:
         self.junit("DeclinesTest")
+
+    def test_mistakes(self) -> None:
+        self.junit("MistakesTest")
 
     def test_tables(self) -> None:
         self.junit("TablesTest")

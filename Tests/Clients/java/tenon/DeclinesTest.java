@@ -26,6 +26,7 @@ final class DeclinesTest extends SharedNode {
   @Test void theFirstOfTwoFailedBoundsIsNamed() {
     Bytes limit = balance.followedBy(0);
     var error = assertFails(Kind.CONDITION_FAILED, () -> keys.transaction(tx -> {
+      tx.adjust(balance, 1, 0, Long.MAX_VALUE);
       tx.adjust(limit, -10, 0, Long.MAX_VALUE);
       return pay(tx);
     }));
@@ -37,7 +38,7 @@ final class DeclinesTest extends SharedNode {
     assertEquals(Optional.empty(), keys.get(key));
   }
 
-  @Test void aFractionIsMalformedEvenBesideAFailedBoundAndIsNotRemembered() {
+  @Test void aFractionIsMalformedBeforeAFailedBoundAndIsNotRemembered() {
     Bytes fraction = balance.followedBy(0);
     keys.put(fraction, Bytes.of("100.50"));
     var inTransaction = assertFails(Kind.MALFORMED_VALUE, () -> keeping.once(key, 10, null, tx -> {

@@ -22,8 +22,14 @@ final class Additions {
     }
   }
 
-  /** Returns the value after a step; null if the sum leaves its bounds. */
-  static Bytes sum(long before, Json step) {
+  /** Returns the value after any write of a key; null after a deletion, and if an addition fails. */
+  static Bytes after(Json step, Bytes value) {
+    if (!step.has("amount")) return step.bytes("value");
+    Long before = number(value);
+    return before == null ? null : sum(before, step);
+  }
+
+  private static Bytes sum(long before, Json step) {
     try {
       long sum = Math.addExact(before, step.number("amount"));
       return sum >= step.number("min") && sum <= step.number("max") ? Bytes.of(Long.toString(sum)) : null;

@@ -69,7 +69,7 @@ final class Connection {
     out.write(body);
     out.flush();
     upload.complete(null);
-    String[] status = line().split(" ");
+    String[] status = statusLine().split(" ");
     headers.clear();
     for (String line = line(); !line.isEmpty(); line = line()) {
       int colon = line.indexOf(':');
@@ -158,6 +158,16 @@ final class Connection {
         if (!keepsWaiting.test(since)) throw silence;
       }
     }
+  }
+
+  /** Checks the first bytes at once, because another protocol may never send the end of a line. */
+  private String statusLine() throws IOException {
+    String protocol = "HTTP/";
+    for (char expected : protocol.toCharArray()) {
+      if (nextByte() == expected) continue;
+      throw new IOException("the answer is not HTTP: check the scheme, and use the node's HTTP port");
+    }
+    return protocol + line();
   }
 
   private String line() throws IOException {

@@ -14,24 +14,24 @@ import java.util.function.UnaryOperator;
  */
 public final class Search<T> {
   final Table<T> table;
-  private final int fieldCount;
+  private final List<TableField> fields;
   private final Json request;
   private final int limit;
 
-  Search(Table<T> table, String index, int fieldCount) {
-    this(table, fieldCount, table.request("find").with("index", index), Integer.MAX_VALUE);
+  Search(Table<T> table, String index, List<TableField> fields) {
+    this(table, fields, table.request("find").with("index", index), Integer.MAX_VALUE);
   }
 
-  private Search(Table<T> table, int fieldCount, Json request, int limit) {
+  private Search(Table<T> table, List<TableField> fields, Json request, int limit) {
     this.table = table;
-    this.fieldCount = fieldCount;
+    this.fields = fields;
     this.request = request;
     this.limit = limit;
   }
 
   /** Finds the records with these values, one for each field of the index. */
   public Search<T> is(Object... values) {
-    if (values != null && values.length < fieldCount) throw wrongCount(values);
+    if (values != null && values.length < fields.size()) throw wrongCount(values);
     return withValues("is", values);
   }
 
@@ -47,7 +47,7 @@ public final class Search<T> {
   /** Finds at most this number of records. Without a limit, all records must fit into memory. */
   public Search<T> limit(int count) {
     if (count < 1) throw new IllegalArgumentException("the limit is " + count + ", and must be at least 1");
-    return new Search<>(table, fieldCount, request, count);
+    return new Search<>(table, fields, request, count);
   }
 
   /** Continues at {@link Found#next} of the same search; null begins at the start. */
@@ -74,8 +74,9 @@ public final class Search<T> {
 
   private Search<T> withValues(String name, Object[] given) {
     Object[] values = given == null ? new Object[] {null} : given;
-    if (values.length == 0 || values.length > fieldCount) throw wrongCount(values);
-    Object json = JsonParser.parse(Bytes.json(fieldCount == 1 ? values[0] : values).toString());
+    if (values.length == 0 || values.length > fields.size()) throw wrongCount(values);
+    for (int place = 0; place < values.length; place++) fields.get(place).requireFit(values[place]);
+    Object json = JsonParser.parse(Bytes.json(fields.size() == 1 ? values[0] : values).toString());
     if (json == null) throw new IllegalArgumentException("an index of one field has no record with null");
     return with(name, json);
   }
@@ -83,11 +84,11 @@ public final class Search<T> {
   private Search<T> with(String name, Object value) {
     Json changed = request.copy();
     changed.fields().remove(name);
-    return new Search<>(table, fieldCount, changed.with(name, value), limit);
+    return new Search<>(table, fields, changed.with(name, value), limit);
   }
 
   private IllegalArgumentException wrongCount(Object[] values) {
-    return new IllegalArgumentException(
-        "the index " + request.text("index") + " has " + fieldCount + " fields, but got " + values.length + " values");
+    return new IllegalArgumentException("the index " + request.text("index") + " has " + fields.size()
+        + " fields, but got " + values.length + " values");
   }
 }

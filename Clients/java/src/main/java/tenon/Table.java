@@ -75,8 +75,12 @@ public final class Table<T> {
 
   /** Returns the search for all records of an index, which {@link Search#is} and others narrow. */
   public Search<T> where(String index) {
-    for (Index each : indexes) if (each.name.equals(index)) return new Search<>(this, index, each.paths.size());
-    throw new IllegalArgumentException("the table " + name + " declares no index " + index);
+    for (Index each : indexes) {
+      if (each.name.equals(index)) return new Search<>(this, index, each.paths.stream().map(this::field).toList());
+    }
+    String declared = indexes.isEmpty() ? "none" : String.join(", ", indexes.stream().map(Index::name).toList());
+    throw new IllegalArgumentException(
+        "the table " + name + " declares no index " + index + "; its indexes: " + declared);
   }
 
   Json request(String op) { return new Json().with("op", op).with("table", description); }
@@ -84,6 +88,7 @@ public final class Table<T> {
   /** Returns an ID as a parsed record has it. */
   Object idJson(Object id) {
     Objects.requireNonNull(id, "the ID is null");
+    this.id.requireFit(id);
     return id instanceof String || id instanceof Long ? id : JsonParser.parse(Bytes.json(id).toString());
   }
 
@@ -91,7 +96,17 @@ public final class Table<T> {
     return Tuple.pack(name, 0, id.keyPart(id.valueIn(JsonParser.parse(json.toString()))));
   }
 
-  T decoded(Item item) { return item.present(type); }
+  T decoded(Item item) {
+    try {
+      return item.present(type);
+    } catch (TenonException mismatch) {
+      List<Object> parts = Tuple.unpack(item.key());
+      String problem = "the record " + parts.get(parts.size() - 1) + " of the table " + name + " is no "
+          + type.getSimpleName() + " (" + mismatch.reason() + ")";
+      String remedy = hasClass() ? ": let a new field accept null, and keep the types of stored fields" : "";
+      throw new TenonException(mismatch.kind(), problem + remedy, mismatch).naming(item.key(), Optional.of(item));
+    }
+  }
 
   /** Whether a class limits the fields that the program knows. */
   boolean hasClass() { return type.isRecord(); }

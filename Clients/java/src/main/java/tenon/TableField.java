@@ -14,8 +14,9 @@ record TableField(List<String> path, Class<?> type) {
   /** The node's names for the types whose JSON does not show their order. */
   private static final Map<Class<?>, String> TYPE_NAMES =
       Map.of(UUID.class, "uuid", Instant.class, "date", Double.class, "double", Float.class, "double");
-  private static final Set<Class<?>> PLAIN_TYPES = Set.of(
-      Object.class, String.class, Boolean.class, Long.class, Integer.class, Short.class, Byte.class, BigInteger.class);
+  private static final Set<Class<?>> INTEGER_TYPES =
+      Set.of(Long.class, Integer.class, Short.class, Byte.class, BigInteger.class);
+  private static final Set<Class<?>> OTHER_PLAIN_TYPES = Set.of(Object.class, String.class, Boolean.class);
 
   /** Returns the field with a path such as {@code terms.due}. {@code declared} is its type, or null to look it up. */
   static TableField of(Class<?> record, String dottedPath, Class<?> declared) {
@@ -27,9 +28,18 @@ record TableField(List<String> path, Class<?> type) {
 
   /** Returns the same field, unless its values cannot be parts of keys. */
   TableField requireOrder() {
-    if (TYPE_NAMES.containsKey(type) || PLAIN_TYPES.contains(type) || type.isEnum()) return this;
+    boolean isPlain = INTEGER_TYPES.contains(type) || OTHER_PLAIN_TYPES.contains(type) || type.isEnum();
+    if (isPlain || TYPE_NAMES.containsKey(type)) return this;
     String remedy = type == BigDecimal.class ? "use whole minor units, or withType and double" : "name a simple field";
     throw new IllegalArgumentException("the field " + this + " is a " + type.getSimpleName() + ": " + remedy);
+  }
+
+  /** Refuses an ID or a value of a search that no record can have. */
+  void requireFit(Object given) {
+    Object value = given instanceof Optional<?> optional ? optional.orElse(null) : given;
+    if (value == null || fits(value)) return;
+    throw new IllegalArgumentException("the field " + this + " has the type " + type.getSimpleName()
+        + ", so no record matches this " + value.getClass().getSimpleName() + ": convert the value");
   }
 
   /** Returns the description for the node. */
@@ -62,6 +72,17 @@ record TableField(List<String> path, Class<?> type) {
   }
 
   @Override public String toString() { return String.join(".", path); }
+
+  /** Also takes the stored text of a UUID, an Instant or a constant. */
+  private boolean fits(Object value) {
+    if (type.isInstance(value)) return true;
+    if (INTEGER_TYPES.contains(type)) return INTEGER_TYPES.contains(value.getClass());
+    if (type == Double.class || type == Float.class) return value instanceof Number;
+    if (type.isEnum()) {
+      return Arrays.stream(type.getEnumConstants()).anyMatch(each -> ((Enum<?>) each).name().equals(value));
+    }
+    return (type == UUID.class || type == Instant.class) && value instanceof String;
+  }
 
   private static Target member(Target owner, String name, String dottedPath) {
     if (owner.type() == Object.class) return owner;

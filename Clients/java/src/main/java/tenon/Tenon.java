@@ -37,6 +37,9 @@ public final class Tenon implements AutoCloseable {
 
   private Tenon(List<String> endpoints, String token, SSLContext tls, boolean allowsPlainHttp) {
     List<Endpoint> checked = Endpoint.parsed(endpoints, tls != null, allowsPlainHttp);
+    if (token == null) {
+      throw new IllegalArgumentException("the token is null: pass a service token from `tenon access token create`");
+    }
     if (!token.strip().matches("[ -~]*")) throw new IllegalArgumentException("the token has an invalid character");
     boolean needsTls = checked.stream().anyMatch(endpoint -> endpoint.hasTls);
     transport = new Transport(checked, token.strip(), needsTls ? sockets(tls) : () -> null);

@@ -63,6 +63,9 @@ public final class TenonException extends RuntimeException {
     return kind + ": " + super.getMessage() + (outcome == Outcome.UNKNOWN ? " (the write may have taken effect)" : "");
   }
 
+  /** Returns the message without the kind and the outcome. */
+  String reason() { return super.getMessage(); }
+
   TenonException inDoubt(boolean isUnknown) {
     outcome = isUnknown ? Outcome.UNKNOWN : Outcome.NOT_APPLIED;
     return this;

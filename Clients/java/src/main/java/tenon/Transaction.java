@@ -3,6 +3,8 @@ package tenon;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.*;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.Future;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -193,7 +195,7 @@ public final class Transaction implements Reads {
       T result = null;
       boolean hasThrown = false;
       try {
-        result = work.run(tx);
+        result = requireFinished(work.run(tx));
       } catch (Exception error) {
         if (error instanceof InterruptedException) throw error;
         if (error instanceof TenonException own && own.kind() == Kind.HISTORY_GONE && earlier != null) {
@@ -213,6 +215,13 @@ public final class Transaction implements Reads {
       if (!tx.steps.isEmpty() || earlier != null) calls.transport().lifetime.pause(pause);
       earlier = tx.steps.isEmpty() ? tx : null;
     }
+  }
+
+  /** The commit would lack the writes of a future's later stages. */
+  private static <T> T requireFinished(T result) {
+    if (!(result instanceof Future || result instanceof CompletionStage)) return result;
+    throw new IllegalArgumentException(
+        "the function has returned a future, so nothing is written: join the future within the function");
   }
 
   private <T> T running(Supplier<T> step) {
@@ -274,18 +283,18 @@ public final class Transaction implements Reads {
     Json answer = send(Map.of(), keys.stream().map(key -> Calls.operation("get", key, null)).toList(), false);
     if (!answer.is("succeeded")) return;
     Iterator<Json> results = answer.list("results").iterator();
-    TenonException bound = null;
+    Map<Bytes, Optional<Item>> stored = new HashMap<>();
     for (Bytes key : keys) {
       Optional<Item> current = results.next().item(key);
       if (holders.containsKey(key) && !holders.get(key).equals(current.map(Item::value).orElse(null))) {
         throw Kind.LOCK_LOST.error("the lock " + key.shown() + " has expired or was deleted").naming(key, current);
       }
-      Kind failure = added.contains(key) ? view.replay(key, current).failure() : null;
-      if (failure == Kind.MALFORMED_VALUE) throw Additions.malformed(key);
-      if (failure != null && bound == null) bound = Additions.outOfBounds(key, current);
+      stored.put(key, current);
     }
-    decline = bound;
-    if (bound != null) throw bound;
+    TenonException failure = view.failedAddition(stored);
+    if (failure == null) return;
+    if (failure.kind() == Kind.CONDITION_FAILED) decline = failure;
+    throw failure;
   }
 
   /** Runs operations on the condition that the guarded keys have these values, and that all reads hold. */

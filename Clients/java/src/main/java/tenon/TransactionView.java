@@ -9,15 +9,13 @@ import tenon.TenonException.Kind;
  * mutex guards the view.
  */
 final class TransactionView {
-  /** A value after the writes of a run, and the kind of the first addition that fails; null for none. */
-  record Replay(Bytes value, Kind failure) {}
-
   private static final int READS_MAX = 4_096;
 
   private final Map<Bytes, Optional<Item>> reads = new HashMap<>();
   /** In these ranges, {@link #reads} has every key with a value. */
   private List<Range> scanned = new ArrayList<>();
   private final Map<Bytes, List<Json>> stepsOfKey = new HashMap<>();
+  private final List<Json> writes = new ArrayList<>();
 
   boolean knows(Bytes key) {
     if (reads.containsKey(key)) return true;
@@ -33,31 +31,39 @@ final class TransactionView {
   /** Takes a read, unless the key is known. */
   void noteRead(Bytes key, Optional<Item> item) { if (!knows(key)) reads.put(key, item); }
 
-  void noteWrite(Bytes key, Json step) { stepsOfKey.computeIfAbsent(key, absent -> new ArrayList<>()).add(step); }
+  void noteWrite(Bytes key, Json step) {
+    writes.add(step);
+    stepsOfKey.computeIfAbsent(key, absent -> new ArrayList<>()).add(step);
+  }
 
   /** Returns a known key after the writes so far. */
   Optional<Item> item(Bytes key) {
     Optional<Item> stored = reads.getOrDefault(key, Optional.empty());
     if (!stepsOfKey.containsKey(key)) return stored;
-    return Optional.ofNullable(replay(key, stored).value).map(written -> new Item(key, written, 0));
+    Bytes value = stored.map(Item::value).orElse(null);
+    for (Json step : stepsOfKey.get(key)) {
+      Bytes next = Additions.after(step, value);
+      // A failed addition changes nothing.
+      if (next != null || !step.has("amount")) value = next;
+    }
+    return Optional.ofNullable(value).map(written -> new Item(key, written, 0));
   }
 
-  /** Applies the writes of a key to its stored item. A failed addition changes nothing. */
-  Replay replay(Bytes key, Optional<Item> stored) {
-    Bytes value = stored.map(Item::value).orElse(null);
-    Kind failure = null;
-    for (Json step : stepsOfKey.getOrDefault(key, List.of())) {
-      if (!step.has("amount")) {
-        value = step.bytes("value");
-        continue;
+  /** Returns the error of the first write that fails; null for none. {@code stored} has all keys with additions. */
+  TenonException failedAddition(Map<Bytes, Optional<Item>> stored) {
+    Map<Bytes, Bytes> values = new HashMap<>();
+    stored.forEach((key, item) -> values.put(key, item.map(Item::value).orElse(null)));
+    for (Json step : writes) {
+      Bytes key = step.bytes("key");
+      if (!values.containsKey(key)) continue;
+      Bytes before = values.get(key), after = Additions.after(step, before);
+      if (after == null && step.has("amount")) {
+        boolean isNumber = Additions.number(before) != null;
+        return isNumber ? Additions.outOfBounds(key, stored.get(key)) : Additions.malformed(key);
       }
-      Long before = Additions.number(value);
-      Bytes sum = before == null ? null : Additions.sum(before, step);
-      if (before == null) failure = Kind.MALFORMED_VALUE;
-      else if (sum != null) value = sum;
-      else if (failure == null) failure = Kind.CONDITION_FAILED;
+      values.put(key, after);
     }
-    return new Replay(value, failure);
+    return null;
   }
 
   /** Takes the page that ends {@code passed}, and returns the first items of all of {@code passed}. */
