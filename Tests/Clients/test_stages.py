@@ -15,8 +15,6 @@ from surroundings import WallClock, replace
 
 # The addresses of the name. Nothing listens at the first, and the second accepts connections without an answer.
 ADDRESSES = {"dead": "127.0.0.2", "silent": "127.0.0.3", "node": "127.0.0.4"}
-# Swift always takes the first address that accepts a connection. Docs/Design/ClientRules.md names this gap.
-GAP = "Swift", "A call passes a silent address of a name"
 
 
 class StagedPerformance(Performance):
@@ -88,7 +86,7 @@ class Stages(DriverTest):
         drivers[1].connect(self.cluster)
         for scenario in scenarios():
             has_step = any(line.startswith(step) for line in scenario.lines)
-            if scenario.networks == ["staged"] and has_step and (name, scenario.name) != GAP:
+            if scenario.networks == ["staged"] and has_step:
                 StagedPerformance(self.cluster, *drivers, folder, clock).play(scenario)
 
     def test_swift(self) -> None:

@@ -61,7 +61,10 @@ import Testing
             #expect(found.map { $0.map(\.id) } == [[1], [2], [2]])
             let twin = await failure { try await put(#"{"id":3,"note":"a"}"#, id: 3, in: keys) }
             let odd = await failure { try await put(#"{"id":3,"due":"soon"}"#, id: 3, in: keys) }
-            #expect([twin?.kind, odd?.kind] == [.notUnique, .invalid])
+            let unix = await failure {
+                try await put(#"{"id":3,"due":1767225600}"#, id: 3, in: keys)
+            }
+            #expect([twin?.kind, odd?.kind, unix?.kind] == [.notUnique, .invalid, .invalid])
         }
     }
 

@@ -111,7 +111,8 @@ import Testing
             let abandoned = try await desk.claim(limit: 1, after: nil, blocks: false).jobs
             try await cluster.advanceTime(by: .seconds(601))
             let jobs: [Job] = await reports(1, of: keys) { job, report in
-                #expect(try await !desk.extend(abandoned[0].key))
+                let isHeld = try await desk.extend(abandoned[0].key)
+                #expect(!isHeld)
                 report(job)
             }
             #expect(jobs.map(\.attempt) == [2] && jobs.map(\.id) == abandoned.map(\.id))

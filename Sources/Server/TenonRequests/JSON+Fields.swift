@@ -14,7 +14,7 @@ extension JSON {
         "known",
     ]
     /// The largest number of values in a record, a message or a request under a business key.
-    private static let documentValuesMax = 1 << 20
+    private static let documentValuesMax = 1 << 18
 
     /// Throws an error if the object has a field that is not in `fields`. If such a field were
     /// ignored, a request could change more keys than its author wants.
@@ -87,7 +87,7 @@ extension JSON {
         guard let value = self[name] else { return nil }
         guard case .number(let text) = value,
             let count = Int(text.dropLast(text.hasSuffix(".0") ? 2 : 0)), bounds.contains(count)
-        else { throw InputError("\"\(name)\" is not a number from \(bounds)") }
+        else { throw InputError("\"\(name)\" is not a whole number from \(bounds)") }
         return count
     }
 

@@ -35,6 +35,8 @@ final class ClientLoop: @unchecked Sendable {
     private var spareEffects = Dispatch.Effects()
     /// The open channels, by their link.
     private var channels: [(any Channel)?] = []
+    /// The number of attempts to open a socket, by their link.
+    private var attempts: [Int: Int] = [:]
     private let localNode: (any LocalNode)?
     /// The connections without a socket, by their link.
     private var carried: [Int: any TransportConnection] = [:]
@@ -388,6 +390,8 @@ final class ClientLoop: @unchecked Sendable {
             return
         }
         let timeout = TimeAmount.nanoseconds(Int64(connectTimeout.nanoseconds))
+        let turn = attempts[link, default: 0]
+        attempts[link] = turn + 1
         outsideWork.begin()
         ClientBootstrap(group: eventLoop)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
@@ -406,7 +410,9 @@ final class ClientLoop: @unchecked Sendable {
                     try self.addHandlers(to: channel, link, incarnation)
                 }
             }
-            .connect(to: endpoint.host, port: endpoint.port, within: timeout, on: eventLoop)
+            .connect(
+                to: endpoint.host, port: endpoint.port, within: timeout, on: eventLoop, turn: turn
+            )
             .hop(to: eventLoop)
             .whenComplete { self.connected(link, incarnation, $0) }
     }

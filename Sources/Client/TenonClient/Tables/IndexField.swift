@@ -44,7 +44,7 @@ public struct IndexField: Hashable, Sendable, Codable, ExpressibleByStringLitera
         }
         return switch (type, value) {
         case (_, .null): .null
-        case (nil, .string(let text)): text.utf8.count <= Limits.keyBytesMax ? .text(text) : nil
+        case (nil, .string(let text)): value.textBytes <= Limits.keyBytesMax ? .text(text) : nil
         case (nil, .bool(let isTrue)): .bool(isTrue)
         case (nil, .number(let digits)): Int128(digits).map { .integer($0) } ?? decoded(Int64.self)
         case (nil, _): nil
@@ -67,7 +67,9 @@ extension [IndexField] {
     /// - Parameter value: for several fields, a list with the values of the first ones.
     package func part(of value: JSON) -> TupleKey.Part? {
         guard count != 1 else { return self[0].part(of: value) }
-        guard case .array(let values) = value, values.count <= count else { return nil }
+        guard case .array(let values) = value, values.count <= count,
+            values.reduce(0, { $0 + $1.textBytes }) <= Limits.keyBytesMax
+        else { return nil }
         let parts = zip(self, values).compactMap { $0.part(of: $1) }
         return parts.count == values.count ? .tuple(TupleKey(parts: parts)) : nil
     }
@@ -75,9 +77,22 @@ extension [IndexField] {
     /// The fields with their types, for a message.
     package var text: String {
         map { field in
-            let type = field.type?.rawValue ?? "text, whole number or truth value"
+            let type = field.type?.text ?? "text, whole number or truth value"
             return "\"\(field.path.joined(separator: "."))\" (\(type))"
         }.joined(separator: ", ")
+    }
+}
+
+extension IndexField.ValueType {
+    fileprivate var text: String {
+        self == .date ? "a time such as 2030-01-31T08:15:00Z" : rawValue
+    }
+}
+
+extension JSON {
+    /// The size of a text; 0 for any other value.
+    fileprivate var textBytes: Int {
+        if case .string(let text) = self { text.utf8.count } else { 0 }
     }
 }
 

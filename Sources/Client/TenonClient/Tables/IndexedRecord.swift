@@ -53,6 +53,17 @@ struct IndexedRecord {
         return try self.entry(in: index) != entry
     }
 
+    /// Throws if a new record has a number in a date field. Older records have Swift's seconds since
+    /// 2001 there, but another program is likely to mean Unix time.
+    func checkDates(against indexes: [TableSchema.Index]) throws(TenonError) {
+        for field in indexes.flatMap({ $0.fields ?? [] }) where field.type == .date {
+            guard table.idField != nil, case .number = json.flatMap(field.value(in:)) else {
+                continue
+            }
+            throw table.error(.invalid, "a number does not fit the field \([field].text)", in: key)
+        }
+    }
+
     /// Throws unless all programs would give this new record the same entries.
     func check(against indexes: [TableSchema.Index]) throws(TenonError) {
         guard let json else { return }

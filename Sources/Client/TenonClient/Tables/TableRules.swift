@@ -59,7 +59,8 @@ package struct TableRules: Sendable {
     /// Returns an ID that is given as JSON.
     package func id(_ value: JSON) throws(TenonError) -> TupleKey.Part {
         guard let id = idField?.part(of: value), id != .null else {
-            throw error(.invalid, "the ID is missing, or does not have the type of its field")
+            let field = idField.map { [$0].text } ?? ""
+            throw error(.invalid, "the ID is missing, or does not fit its field \(field)")
         }
         return id
     }

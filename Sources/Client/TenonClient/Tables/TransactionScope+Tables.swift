@@ -114,6 +114,7 @@ extension TableRules {
             let old = stored.map { IndexedRecord($0, at: key, in: self) }
             let new = value.map { IndexedRecord($0, at: key, in: self) }
             schema.learnFields(of: self, from: new?.json)
+            try new?.checkDates(against: schema.indexes)
             try new?.check(against: schema.indexes)
             if let new { try schema.checkUniqueRules(of: self, from: old, to: new) }
             writes = try entryWrites(from: old, to: new, in: schema.indexes, view) + writes

@@ -58,13 +58,17 @@ struct ImportTable: Sendable {
                 throw InputError(
                     "\"\(member.name)\" is text, unlike in the table's records: import JSON, "
                         + "because each cell of CSV and TSV is text")
+            case (.number, .string?), (.bool, .string?):
+                throw InputError(
+                    "\"\(member.name)\" is no text, unlike in the table's records: programs would "
+                        + "not take both for the same value")
             default: continue
             }
         }
         do {
             return try rules.key(in: record)
         } catch {
-            throw InputError(error.message)
+            throw InputError("\(error.message): --key names it, in the spelling of the file")
         }
     }
 
