@@ -4,12 +4,15 @@ import os
 import subprocess
 import tempfile
 
-from cluster import ROOT
+from cluster import ROOT, ClusterTest
 from commands import PATIENCE, eventually, run
-from harness import OneNodeTest
 
 
-class JavaLedger(OneNodeTest):
+class JavaLedger(ClusterTest):
+    """The ledger owns the keyspace `default`, so it needs a node of its own."""
+
+    options = "--nodes", 1
+
     def setUp(self) -> None:
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="tenon-ledger-"))
         jar = run(ROOT / "Clients/java/build", folder).stdout.strip()

@@ -5,17 +5,19 @@ import signal
 import subprocess
 import sys
 
-from cluster import ROOT
+from cluster import ROOT, ClusterTest
 from commands import PATIENCE, eventually, run
 from conductor import SOURCES
-from python_library import PythonTest
 
 LEDGER = sys.executable, ROOT / "Examples/Ledger/python/ledger.py"
 
 
-class Ledger(PythonTest):
+class Ledger(ClusterTest):
+    """The ledger owns the keyspace `default`, so it needs a node of its own."""
+
+    options = "--nodes", 1
+
     def setUp(self) -> None:
-        super().setUp()
         cluster = {"TENON_URLS": self.cluster.origins["n1"], "TENON_TOKEN": self.cluster.admin}
         self.environment = os.environ | cluster | {"PYTHONPATH": str(SOURCES["Python"])}
 
