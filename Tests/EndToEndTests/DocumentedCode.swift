@@ -82,6 +82,12 @@ func example4(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 
 // Sources/Client/TenonClient/TenonClient.docc/AppendsAndQueues.md
 func example5(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    let reminders = TenonQueue<String>("reminders")
+    try await accounts.transaction { tx in try await tx.enqueue("bill 7", in: reminders, after: .seconds(3_600)) }
+}
+
+// Sources/Client/TenonClient/TenonClient.docc/AppendsAndQueues.md
+func example6(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let outbox = TenonQueue<String>("outbox")
     for job in try await accounts.failedJobs(of: outbox) {
         print(job.json, "has failed:", job.reason)
@@ -90,14 +96,14 @@ func example5(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
-func example6(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example7(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     if let balance = try await accounts.get("alice"), let amount = Int(balance.text ?? "") {
         try await accounts.put("alice", "\(amount - 10)", if: .version(balance.version))
     }
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
-func example7(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example8(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Returns false if the account has too little money.
     func withdraw(_ amount: Int, from key: String, in accounts: Keyspace) async throws -> Bool {
         while true {
@@ -115,7 +121,7 @@ func example7(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
-func example8(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example9(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let balances = try await accounts.getMany(["alice", "bob"])
     if let alice = balances[0], let bob = balances[1],
         let fromAlice = Int(alice.text ?? ""), let toBob = Int(bob.text ?? "")
@@ -128,21 +134,21 @@ func example8(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
-func example9(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example10(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let transfer = try await accounts.transaction(
         then: [.add(-10, to: "alice", within: 0 ... .max), .add(10, to: "bob")])
     print(transfer.succeeded ? "transferred" : "too little money")
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
-func example10(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example11(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let salary = try await accounts.transaction(
         then: [.adjust("employer", by: -3_000, within: 0 ... .max), .adjust("alice", by: 3_000)])
     print(salary.succeeded ? "paid" : "too little money")
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
-func example11(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example12(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let fee = try await accounts.transaction { tx in
         let plan = try await tx.get("alice/plan")?.text
         let fee: Int64 = plan == "premium" ? 0 : 2
@@ -155,7 +161,7 @@ func example11(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
-func example12(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example13(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Card: Codable {
         var limit: Int
     }
@@ -170,12 +176,12 @@ func example12(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ExpiryAndLocks.md
-func example13(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await accounts.put("session/4711", "alice", expiresIn: .seconds(30))
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ExpiryAndLocks.md
-func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example15(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let calls = try await accounts.add(1, to: "calls/alice", lifetime: .keep(orSet: .seconds(60)))
     if calls > 100, let wait = try await accounts.getWithLifetime("calls/alice")?.expiresIn {
         print("try again in \(wait)")
@@ -183,7 +189,7 @@ func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ExpiryAndLocks.md
-func example15(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example16(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await accounts.withLock("lock/interest") { lock in
         let result = try await accounts.transaction(if: [lock.condition], then: [.add(1, to: "alice")])
         print(result.succeeded ? "paid the interest" : "another process has taken over")
@@ -191,7 +197,7 @@ func example15(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
-enum Program16 {
+enum Program17 {
     struct Bank {
         static func main() async throws {
             try await withTenonClient(endpoints: ["127.0.0.1:7501"]) { tenon in
@@ -206,7 +212,7 @@ enum Program16 {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
-func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let amount = 100
     try await accounts.put("alice", String(amount))
     let balance = Int(try await accounts.get("alice")?.text ?? "") ?? 0
@@ -214,7 +220,7 @@ func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
-func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example19(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Account: Codable {
         var owner: String
         var balance: Int
@@ -226,7 +232,7 @@ func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
-func example19(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example20(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Account: Codable {
         var owner: String
         var balance: Int
@@ -240,7 +246,7 @@ func example19(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
-func example20(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct AccountNumber: BytesConvertible {
         var number: Int
         var tenonBytes: Bytes { Bytes("account/\(number)") }
@@ -250,7 +256,7 @@ func example20(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/KeysAndTables.md
-func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await accounts.put(TupleKey("card", "alice", 17), "active")
     for try await item in accounts.scan(prefix: TupleKey("card", "alice")) {
         print(try TupleKey(bytes: item.key))  // ["card","alice",17]
@@ -258,7 +264,7 @@ func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/KeysAndTables.md
-func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example23(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Account: Codable {
         var id: Int
         var customer: String
@@ -274,8 +280,24 @@ func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     print(owned.count, page.count, try await accounts.get(7, from: table)?.customer ?? "")
 }
 
+// Sources/Client/TenonClient/TenonClient.docc/KeysAndTables.md
+func example24(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    struct Bill: Codable {
+        var id: Int
+        var state: String
+        var due: Date
+        var agenda: TupleKey { TupleKey(state, due) }
+    }
+
+    let bills = TenonTable("bill", id: \Bill.id).index("agenda", \.agenda, fields: ["state", IndexField("due", as: .date)])
+    let overdue = try await accounts.transaction {
+        try await $0.find(in: bills, where: \.agenda, from: TupleKey("open"), to: TupleKey("open", Date.now))
+    }
+    print(overdue.count)
+}
+
 // Sources/Client/TenonClient/TenonClient.docc/ManyCalls.md
-func example23(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example25(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await withThrowingDiscardingTaskGroup { group in
         for number in 0..<256 {
             group.addTask(executorPreference: tenon.taskExecutor) {
@@ -286,7 +308,7 @@ func example23(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/PaymentService.md
-func example24(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Transfer: Codable {
         var id, payer, payee: String
         var cents: Int64
@@ -296,7 +318,7 @@ func example24(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     func book(_ transfer: Transfer, in bank: Keyspace) async throws -> Bool {
         let payer = TupleKey("balance", transfer.payer)
         do {
-            try await bank.transaction(once: TupleKey("transfer", transfer.id), request: transfer) { tx in
+            try await bank.transaction(once: TupleKey("transfer", transfer.id), request: transfer, keepsDecline: true) { tx in
                 tx.adjust(payer, by: -transfer.cents, within: 0 ... .max)
                 tx.adjust(TupleKey("balance", transfer.payee), by: transfer.cents)
                 try tx.append(to: TupleKey("entry", transfer.payer), json: transfer)
@@ -311,14 +333,14 @@ func example24(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/PaymentService.md
-func example25(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let entries = ScanRange(prefix: TupleKey("entry", "alice"), isReversed: true)
     let page = try await accounts.page(entries, limit: 20)
     print(page.items.count, page.next?.description ?? "no older entries")
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/PaymentService.md
-func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example28(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let sum = try await accounts.snapshot(of: [TupleKey("balance")]) { snapshot in
         try await snapshot.scan(prefix: TupleKey("balance")).reduce(0) { try $0 + $1.value.decoded(as: Int.self) }
     }
@@ -326,32 +348,32 @@ func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ReadConsistency.md
-func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example29(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let newest = try await accounts.get("alice")
     print(newest?.text ?? "")
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ReadConsistency.md
-func example28(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example30(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let recent = try await accounts.get("alice", staleness: .within(.seconds(2)))
     print(recent?.text ?? "")
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ReadConsistency.md
-func example29(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let answer = try await accounts.read("alice", staleness: .any)
     let age = answer.age.duration.map { "at most \($0) old" } ?? "of unknown age"
     print(answer.value?.text ?? "", "is", age)
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ReadConsistency.md
-func example30(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example32(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let balances = try await accounts.transaction { try await $0.getMany(["alice", "bob"]) }
     print(balances.map { $0?.text ?? "" })
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ReadConsistency.md
-func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example33(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await accounts.snapshot(of: ["account/", "fees"]) { snapshot in
         for item in try await snapshot.scan(prefix: "account/") { print(item.key, item.value.bytes) }
         print(try await snapshot.get("fees")?.text ?? "0")
@@ -359,21 +381,21 @@ func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ScanningPages.md
-func example32(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example34(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for try await item in accounts.scan(prefix: "account/") {
         print(item.key.text ?? "", item.value.text ?? "")
     }
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ScanningPages.md
-func example33(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example35(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for try await item in accounts.scan(from: "account/100", to: "account/200", isReversed: true) {
         print(item.key.text ?? "")
     }
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ScanningPages.md
-func example34(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example36(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let range = ScanRange(prefix: "account/")
     var page = try await accounts.page(range, limit: 20)
     if let text = page.next?.description {  // Send this text to the browser.
@@ -383,7 +405,7 @@ func example34(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/ScanningPages.md
-func example35(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example37(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let version = try await accounts.holdNewestVersion()
     for prefix in ["account/", "entry/"] {
         for try await item in accounts.scan(prefix: prefix, at: version) { print(item.key) }
@@ -391,7 +413,7 @@ func example35(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/TenonClient.md
-func example36(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example38(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await withTenonClient(endpoints: ["127.0.0.1:7501"]) { tenon in
         let accounts = tenon.keyspace("default")
         let version = try await accounts.put("alice", "100")
@@ -401,7 +423,7 @@ func example36(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/TestingLocally.md
-enum Program37 {
+enum Program39 {
     func `a transfer moves money`() async throws {
         try await withMemoryTenon(keyspaces: ["bank"], splitAt: ["m"]) { tenon in
             let bank = tenon.keyspace("bank")
@@ -412,7 +434,7 @@ enum Program37 {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/TestingLocally.md
-enum Program38 {
+enum Program40 {
     func `a payment runs once`(seed: Int) async throws {
         let faults: Set<MemoryFault> = [.loseAnswers, .loseLeader]
         try await withMemoryTenon(seed: UInt64(seed), faults: faults) { tenon, cluster in
@@ -436,7 +458,7 @@ enum Program38 {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/TestingLocally.md
-enum Program39 {
+enum Program41 {
     func `a session expires`() async throws {
         try await withMemoryTenon { tenon, cluster in
             let sessions = tenon.keyspace("default")
@@ -448,7 +470,7 @@ enum Program39 {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
-func example40(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example42(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     var configuration = TenonClient.Configuration()
     configuration.timeout = .seconds(2)
     try await withTenonClient(endpoints: ["127.0.0.1:7501"], configuration: configuration) { tenon in
@@ -458,7 +480,7 @@ func example40(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
-func example41(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example43(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     do {
         try await accounts.put("alice", "100")
     } catch let error as TenonError
@@ -470,7 +492,7 @@ func example41(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/UnknownOutcomes.md
-func example42(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example44(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Withdraws an amount once, even if the caller repeats the call with the same payment number.
     func pay(_ amount: Int64, payment: String, in accounts: Keyspace) async throws {
         try await accounts.transaction(once: "alice/payment/\(payment)", request: amount) { tx in
@@ -480,7 +502,7 @@ func example42(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
-func example43(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example45(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let changes = try await accounts.watch(prefix: "order/")
     try await accounts.put("order/1", "paid")
     for try await event in changes {
@@ -490,7 +512,7 @@ func example43(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
-func example44(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example46(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Counts the changes of orders. Each change counts once, even if the program restarts.
     func countChanges(in orders: Keyspace) async throws {
         let position = try await orders.get("counter/position").map { try WatchPosition(bytes: $0.bytes) }
@@ -505,7 +527,7 @@ func example44(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
-func example45(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example47(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Keeps a copy of all rates, until the task is cancelled.
     func followRates(in keys: Keyspace, show: ([Bytes: Bytes]) -> Void) async throws {
         let (items, changes) = try await keys.mirror(prefix: "rate/")
@@ -527,7 +549,7 @@ func example45(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
-func example46(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example48(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for past in try await accounts.history(of: "alice") {
         print(past.version, past.bytes?.text ?? "deleted")
     }

@@ -92,10 +92,10 @@ import Testing
     {
         let key = try #require(IdempotencyKey("01900000-03e9-7abc-8000-000000000001"))
         let moment = ClusterMoment(time: time, isAgreed: false)
-        let answer = try await key.run(.get(key: "a"), of: "a", at: moment) { _ in
-            Response.malformed("the write has run")
+        let error = await #expect(throws: TenonError.self) {
+            try await key.run(.get(key: "a"), of: "a", at: moment) { _ in "the write has run" }
         }
-        #expect(answer.status == .serviceUnavailable)
+        #expect(error?.status == .serviceUnavailable)
     }
 
     @Test func `a key from before a migration is tried once in each form`() async throws {

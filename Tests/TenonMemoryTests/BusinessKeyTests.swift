@@ -18,8 +18,12 @@ import Testing
             let first = await failure { try await pay("1", in: keys, keepsDecline: isKept) }
             #expect(first?.kind == .conditionFailed && first?.failedKey == "alice")
             try await keys.put("alice", "10")
-            let second = await failure { try await pay("1", in: keys, keepsDecline: false) }
-            #expect(second?.failedKey == (isKept ? "alice" : nil))
+            if isKept {
+                let second = await failure { try await pay("1", in: keys, keepsDecline: false) }
+                #expect(second?.failedKey == "alice")
+            } else {
+                try await pay("1", in: keys, keepsDecline: false)
+            }
             #expect(try await keys.get("alice")?.text == (isKept ? "10" : "0"))
         }
     }

@@ -64,7 +64,9 @@ import Testing
     @Test func `a hold is captured or returned, exactly once`() async throws {
         try await withMemoryTenon { tenon in
             let ledger = try await openBooks(in: tenon)
-            for (id, seconds) in [("kept", 3_600), ("lapsed", 0)] as [(String, Int64)] {
+            // A cluster in memory has a clock of its own, so one hold ends before any date of it.
+            for (id, seconds) in [("kept", 3_600), ("lapsed", -10_000_000_000)] as [(String, Int64)]
+            {
                 try await ledger.hold(
                     .init(id: id, payer: "giro", payee: "savings", cents: 30), seconds: seconds)
             }
