@@ -31,7 +31,8 @@ struct WatchCall {
 
     /// Returns the position in the body of a `POST`, which has space for thousands of tablets.
     private static func position(in admitted: AdmittedRequest) throws(Response) -> String {
-        guard case .object(let members) = try Gateway.content(of: admitted.body), members.count == 1,
+        guard case .object(let members) = try Gateway.content(of: admitted.body),
+            members.count == 1,
             members[0].name == "after", case .string(let position) = members[0].value
         else { throw .malformed(#"the body of a watch must be {"after":"POSITION"}"#) }
         return position

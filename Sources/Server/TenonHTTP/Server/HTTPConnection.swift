@@ -15,9 +15,7 @@ import TenonText
 /// the channel over.
 ///
 /// `@unchecked Sendable`: only the server's loop uses a connection. Tasks just carry it back there.
-final class HTTPConnection: ChannelInboundHandler, RemovableChannelHandler, RequestConsumer,
-    @unchecked Sendable
-{
+final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked Sendable {
     typealias InboundIn = HTTPServerRequestPart
     typealias OutboundOut = HTTPServerResponsePart
 
@@ -340,3 +338,5 @@ final class HTTPConnection: ChannelInboundHandler, RemovableChannelHandler, Requ
         reader?.beginNextRequest()
     }
 }
+
+extension HTTPConnection: RemovableChannelHandler {}
