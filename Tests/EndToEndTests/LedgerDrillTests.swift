@@ -151,7 +151,6 @@ struct LedgerDrillTests {
                 let call = Task { try await ledger.transfer(transfer) }
                 for _ in 0..<random.below(4) { _ = try? await ledger.keys.get("pause") }
                 call.cancel()
-                // A refusal now would not prove that the cancelled call has had no effect.
                 if case .failure(let error as TenonError) = await call.result,
                     error.outcome == .notApplied
                 {
@@ -195,11 +194,12 @@ struct LedgerDrillTests {
     }
 
     private func compare(_ ledger: Ledger) async throws {
-        var transfers = all
-        // A cancelled call can still commit after its repetition was refused.
-        for transfer in refused.withLock({ $0 })
-        where try await ledger.keys.get(TupleKey("transfer", transfer.id)) != nil {
-            transfers.append(transfer)
+        let transfers = all
+        // A decline is final, also for a cancelled call that was still on its way.
+        for transfer in refused.withLock({ $0 }) {
+            await #expect(throws: Ledger.Refusal.notEnoughMoney) {
+                try await ledger.transfer(transfer)
+            }
         }
         let balances = try await ledger.balances(of: "c0").merging(ledger.balances(of: "c1")) {
             $0 + $1
