@@ -106,8 +106,9 @@ package struct Rendering {
         else { return }
         let (files, hosts) = (folder.certificates(of: node), deployment.certifiedNames(of: node))
         let present = try? files.load().certificate
-        guard present?.holder != .node(founder.id) || present?.hosts != hosts, note(name + "/certs")
-        else { return }
+        // A running node keeps its key, also if its certificate lacks the name of the service.
+        let fits = present?.holder == .node(founder.id) && present?.hosts.first == node.host.address
+        guard !fits, note(name + "/certs") else { return }
         try folder.authority.issueFolder(
             for: .node(founder.id), in: files.path, hosts: hosts, at: time)
     }
