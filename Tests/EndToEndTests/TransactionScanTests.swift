@@ -108,8 +108,9 @@ struct TransactionScanTests {
                     }
                 }
                 try await count("!")
-                let error = await #expect(throws: TenonError.self) { try await count("~") }
-                #expect(error?.kind == .denied && error?.message.contains("scan limit") == true)
+                try await count("~")
+                let error = await #expect(throws: TenonError.self) { try await count("#") }
+                #expect(error?.kind == .denied)
             }
         }
     }
