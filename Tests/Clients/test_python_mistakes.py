@@ -1,7 +1,10 @@
 """The usual mistakes of a new user write nothing, and their errors name the remedy."""
 
 import asyncio
+import concurrent.futures
 import enum
+import logging
+import threading
 import time
 import unittest
 import warnings
@@ -9,9 +12,10 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from typing import Literal
+from unittest import mock
 from uuid import UUID
 
-from commands import PATIENCE
+from commands import PATIENCE, eventually
 from harness import OneNodeTest
 from python_library import PythonTest, tenon
 
@@ -95,10 +99,81 @@ class Mistakes(PythonTest):
         self.assertRaisesRegex(TypeError, "tenon access token create", self.connect, token=None)
 
 
+class LateCalls(PythonTest):
+    def test_each_call_fails_after_each_end_of_the_function(self) -> None:
+        wallets, queue, kept = tenon.Table(self.name, Wallet).index("level"), tenon.Queue(self.name), []
+        calls = {
+            "add": ("a", 1), "adjust": ("a", 1), "append": ("a", "1"), "delete": ("a",), "put": ("a", "1"),
+            "get": ("a",), "get_many": ([],), "scan": (), "enqueue": (queue, 1), "finish": (tenon.Job(1, "id", 1, b"job"),),
+            "get_from": (wallets, 1), "get_many_from": (wallets, []), "find": (wallets, "level"),
+            "insert_into": (wallets,), "put_into": (wallets,), "delete_from": (wallets,),
+            "require": (self.enterContext(self.keys.lock((self.name, "lock"))),),
+        }
+        self.assertCountEqual(calls, [name for name in dir(tenon.Transaction) if not name.startswith("_")])
+        self.keys.transaction(kept.append)
+        self.keys.once((self.name, "order"), 1, kept.append)
+        self.assertRaises(ZeroDivisionError, self.keys.transaction, lambda tx: kept.append(tx) or 1 / 0)
+        with self.assertLogs("tenon") as logs:
+            for tx in kept:
+                for name, arguments in calls.items():
+                    self.assertRaisesRegex(tenon.Invalid, "transaction is over", getattr(tx, name), *arguments)
+        # A failed function has committed nothing, so its late calls lose nothing.
+        self.assertEqual(len(logs.records), 2 * len(calls))
+
+
+class AsyncLateCalls(LateCalls):
+    uses_asyncio = True
+
+
+class ForgottenThreads(PythonTest):
+    def test_a_call_that_still_runs(self) -> None:
+        (proxy, keys), wallets = self.observed(), tenon.Table(self.name, Wallet)
+        pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(1))
+        for call in lambda tx: tx.insert_into(wallets, Wallet(1)), lambda tx: tx.put("b", tx.get("a") or ""):
+            held, released, running = [], threading.Event(), []
+            self.addCleanup(released.set)
+
+            def hold(answer: bytes, held=held, released=released) -> None:
+                held.append(answer)
+                if len(held) == 1:
+                    released.wait()
+
+            def work(tx, call=call, held=held, running=running) -> None:
+                tx.put(self.name, "1")
+                running.append(pool.submit(call, tx))
+                eventually(lambda: held, what="the thread waits for its answer")
+
+            proxy.fate = hold
+            self.assertRaisesRegex(TypeError, "nothing is written.* join each thread", keys.transaction, work)
+            with self.assertLogs("tenon"):
+                released.set()
+                self.assertRaisesRegex(tenon.Invalid, "transaction is over", running[0].result)
+            self.assertIsNone(self.keys.get(self.name))
+
+    def test_a_returned_future(self) -> None:
+        def work(tx) -> concurrent.futures.Future[None]:
+            tx.put(self.name, "1")
+            return concurrent.futures.Future()
+
+        self.assertRaisesRegex(TypeError, "its future", self.keys.transaction, work)
+        self.assertIsNone(self.keys.get(self.name))
+
+    def test_joined_threads_are_complete(self) -> None:
+        keys = [(self.name, number) for number in range(8)]
+
+        def work(tx) -> None:
+            with concurrent.futures.ThreadPoolExecutor(4) as pool:
+                list(pool.map(lambda key: tx.put(key, tx.get(key) or "new"), keys))
+
+        self.keys.transaction(work)
+        self.assertEqual([item.text for item in self.keys.get_many(keys)], ["new"] * 8)
+
+
 class ForgottenAwaits(OneNodeTest, unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self) -> None:
         self.enterContext(warnings.catch_warnings())
         warnings.filterwarnings("ignore", "coroutine .* was never awaited")
+        self.enterContext(mock.patch.object(logging.getLogger("tenon"), "disabled", True))
         client = tenon.AsyncClient([self.cluster.origins["n1"]], token=self.cluster.admin, timeout=PATIENCE)
         self.keys = (await self.enterAsyncContext(client)).keyspace("default")
         self.wallets = tenon.Table(self.id(), Wallet)
@@ -108,9 +183,9 @@ class ForgottenAwaits(OneNodeTest, unittest.IsolatedAsyncioTestCase):
             tx.put(self.id(), "1")
             await work(tx)
 
-        with self.assertRaisesRegex(TypeError, f"tx.{name}.* await"):
+        with self.assertRaisesRegex(TypeError, f"{name}.* await"):
             await self.keys.transaction(whole)
-        with self.assertRaisesRegex(TypeError, f"tx.{name}.* await"):
+        with self.assertRaisesRegex(TypeError, f"{name}.* await"):
             await self.keys.once(self.id() + "/order", 1, whole)
         self.assertEqual(await self.keys.get_many([self.id(), self.wallets.key(1)]), [None, None])
 
@@ -122,7 +197,7 @@ class ForgottenAwaits(OneNodeTest, unittest.IsolatedAsyncioTestCase):
             async def work(tx, name=name, arguments=arguments) -> None:
                 getattr(tx, name)(*arguments)
 
-            await self.assert_refused(name, work)
+            await self.assert_refused(f"tx.{name}", work)
 
     async def test_a_write_that_still_runs_or_was_cancelled(self) -> None:
         tasks = []
@@ -136,9 +211,56 @@ class ForgottenAwaits(OneNodeTest, unittest.IsolatedAsyncioTestCase):
             tasks[-1].cancel()
             await asyncio.wait(tasks[-1:])
 
-        await self.assert_refused("insert_into", start)
-        await self.assert_refused("insert_into", cancel)
+        await self.assert_refused("tx.insert_into", start)
+        await self.assert_refused("tx.insert_into", cancel)
         await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def assert_task_is_missed(self, name: str, helper, turns: int = 0) -> None:
+        """Lets a function start `helper` as a task, and return after some turns of the loop."""
+        tasks, self.later = [], asyncio.Event()
+
+        async def work(tx) -> None:
+            tasks.append(asyncio.create_task(helper(tx)))
+            for _ in range(turns):
+                await asyncio.sleep(0)
+
+        await self.assert_refused(name, work)
+        self.later.set()
+        for task in tasks:
+            with self.assertRaisesRegex(tenon.Invalid, "transaction is over"):
+                await task
+
+    async def test_a_task_that_has_not_started(self) -> None:
+        async def credit(tx) -> None:
+            tx.adjust("payee", 1)
+
+        await self.assert_task_is_missed("another task", credit)
+        await self.assert_task_is_missed("tx.get_many", lambda tx: tx.get("payee"))
+
+    async def test_a_task_that_waits_for_its_read(self) -> None:
+        async def credit(tx) -> None:
+            tx.put("payee", await tx.get("payee") or "1")
+
+        await self.assert_task_is_missed("(tx.get_many|another task)", credit, turns=1)
+
+    async def test_a_task_that_waits_for_something_else(self) -> None:
+        async def credit(tx) -> None:
+            await self.later.wait()
+            tx.adjust("payee", 1)
+
+        await self.assert_task_is_missed("the task credit", credit)
+
+    async def test_a_cancelled_read_and_a_task_without_the_transaction_stop_no_commit(self) -> None:
+        tasks = []
+
+        async def work(tx) -> None:
+            tasks.extend(map(asyncio.create_task, (tx.get("absent"), asyncio.Event().wait())))
+            await asyncio.sleep(0)
+            tasks[0].cancel()
+            tx.put(self.id(), "1")
+
+        await self.keys.transaction(work)
+        self.assertEqual((await self.keys.get(self.id())).text, "1")
 
     async def test_gathered_and_refused_writes_are_complete(self) -> None:
         async def work(tx) -> None:

@@ -13,6 +13,7 @@ from .._bases import BaseLock, BaseTransaction, BaseWatch
 from .._changes import Event
 from .._core import queues, tables
 from .._core.run import Run
+from .._core.usage import left_behind
 from .._core.watch import Follower
 from .._queues import Job, Message
 from .._tables import Found, Record, Table
@@ -37,11 +38,11 @@ def _must_complete(
             try:
                 await write(tx, *arguments, **options)
             except Exception:
-                tx._open_writes.remove(write.__name__)
+                open_call.close()
                 raise
-            tx._open_writes.remove(write.__name__)
+            open_call.close()
 
-        tx._open_writes.append(write.__name__)
+        open_call = tx._run.usage.open(write.__name__)
         return complete()
 
     return call
@@ -51,25 +52,23 @@ class AsyncTransaction(BaseTransaction):
     """Like `Transaction`. Calls that read are awaited, and can overlap. This includes the writes of tables.
 
     The other writes are kept for the commit, so they need no await.
-    If the function returns before one of its writes has completed, the transaction raises `TypeError`.
+    If the function returns before one of its calls has completed, or before a task that has `tx` as a variable,
+    the transaction raises `TypeError`, and writes nothing. A later call raises `Invalid`.
     """
-
-    def __init__(self, run: Run) -> None:
-        super().__init__(run)
-        self._open_writes: list[str] = []
 
     async def get(self, key: Data) -> Item | None:
         """Reads a key. Returns None if the key has no value."""
-        (item,) = await self._run.get_many([key])
-        return item
+        return (await self.get_many([key]))[0]
 
     async def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
         """Reads several keys with one request."""
-        return await self._run.get_many(keys)
+        with self._run.usage.open("get_many"):
+            return await self._run.get_many(keys)
 
     async def scan(self, keys: Range = ALL, *, limit: int | None = None, reverse: bool = False) -> list[Item]:
         """Reads a range in order, like `Transaction.scan`."""
-        return await self._run.scan(keys, limit, reverse)
+        with self._run.usage.open("scan"):
+            return await self._run.scan(keys, limit, reverse)
 
     async def get_from(self, table: Table[Record], id: object) -> Record | None:
         """Reads a record. Returns None if the table has none with this ID."""
@@ -77,7 +76,8 @@ class AsyncTransaction(BaseTransaction):
 
     async def get_many_from(self, table: Table[Record], ids: Iterable[object]) -> list[Record | None]:
         """Reads several records with one request."""
-        return await tables.get_many(self._run, table, ids)
+        with self._run.usage.open("get_many_from"):
+            return await tables.get_many(self._run, table, ids)
 
     async def find(
         self,
@@ -92,7 +92,8 @@ class AsyncTransaction(BaseTransaction):
     ) -> Found[Record]:
         """Searches like `Keyspace.find`. If another client changes the result, the function runs again."""
         search = tables.Search(index, values, start, end, limit, after, reverse)
-        return await tables.find_within(self._run, table, search)
+        with self._run.usage.open("find"):
+            return await tables.find_within(self._run, table, search)
 
     @_must_complete
     async def insert_into(self, table: Table[Record], *records: Record) -> None:
@@ -120,17 +121,30 @@ def for_core(work: Callable[[AsyncTransaction], Awaitable[Result]]) -> Callable[
 
     async def call(run: Run) -> Result:
         tx = AsyncTransaction(run)
+        shared = weakref.ref(tx)
         running = work(tx)
+        del tx
         # A plain function would take the coroutine of a read for its result.
         if not inspect.isawaitable(running):
             raise TypeError("the function of an AsyncClient's transaction must be async")
         result = await running
-        if tx._open_writes:
-            call = f"tx.{tx._open_writes[0]}(…)"
-            raise TypeError(f"the function has returned before {call} completed, so nothing is written: await the call")
+        run.end()
+        if kept := shared():
+            # In this turn of the loop, new tasks reach their first calls, and cancelled tasks end.
+            await asyncio.sleep(0)
+            run.usage.seal()
+            _require_no_task_with(kept)
         return result
 
     return call
+
+
+def _require_no_task_with(tx: AsyncTransaction) -> None:
+    """Finds a task that waits for something else before its next call, which would come after the commit."""
+    for task in asyncio.all_tasks() - {asyncio.current_task()}:
+        frame = getattr(task.get_coro(), "cr_frame", None)
+        if frame and any(value is tx for value in frame.f_locals.values()):
+            raise left_behind(f"the end of the task {frame.f_code.co_name}, which has tx")
 
 
 def handler_for_core(

@@ -23,6 +23,9 @@ class Transaction(BaseTransaction):
 
     Reads go to the cluster at once, and show the run's earlier writes. Writes are kept until the
     function returns. The first read of a key counts, also if a scan has passed the absent key.
+
+    Other threads can use it until the function returns. If one of their calls is still running then,
+    the transaction raises `TypeError`, and writes nothing. A later call raises `Invalid`.
     """
 
     def get(self, key: Data) -> Item | None:
@@ -31,14 +34,16 @@ class Transaction(BaseTransaction):
 
     def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
         """Reads several keys with one request."""
-        return finish(self._run.get_many(keys))
+        with self._run.usage.open("get_many"):
+            return finish(self._run.get_many(keys))
 
     def scan(self, keys: Range = ALL, *, limit: int | None = None, reverse: bool = False) -> list[Item]:
         """Reads a range in order. If another client changes it, the function runs again.
 
         If the scan stops at its limit, the keys after the last item do not count.
         """
-        return finish(self._run.scan(keys, limit, reverse))
+        with self._run.usage.open("scan"):
+            return finish(self._run.scan(keys, limit, reverse))
 
     def get_from(self, table: Table[Record], id: object) -> Record | None:
         """Reads a record. Returns None if the table has none with this ID."""
@@ -46,7 +51,8 @@ class Transaction(BaseTransaction):
 
     def get_many_from(self, table: Table[Record], ids: Iterable[object]) -> list[Record | None]:
         """Reads several records with one request."""
-        return finish(tables.get_many(self._run, table, ids))
+        with self._run.usage.open("get_many_from"):
+            return finish(tables.get_many(self._run, table, ids))
 
     def find(
         self,
@@ -61,23 +67,28 @@ class Transaction(BaseTransaction):
     ) -> Found[Record]:
         """Searches like `Keyspace.find`. If another client changes the result, the function runs again."""
         search = tables.Search(index, values, start, end, limit, after, reverse)
-        return finish(tables.find_within(self._run, table, search))
+        with self._run.usage.open("find"):
+            return finish(tables.find_within(self._run, table, search))
 
     def insert_into(self, table: Table[Record], *records: Record) -> None:
         """Stores new records. Raises `NotUnique` if an ID or a unique value is in use."""
-        finish(tables.insert(self._run, table, records))
+        with self._run.usage.open("insert_into"):
+            finish(tables.insert(self._run, table, records))
 
     def put_into(self, table: Table[Record], *records: Record) -> None:
         """Stores or replaces records. A dataclass keeps the stored fields that it lacks, but a dict does not."""
-        finish(tables.put(self._run, table, records))
+        with self._run.usage.open("put_into"):
+            finish(tables.put(self._run, table, records))
 
     def delete_from(self, table: Table[Any], *ids: object) -> None:
         """Deletes the records with these IDs, if they exist."""
-        finish(tables.delete(self._run, table, ids))
+        with self._run.usage.open("delete_from"):
+            finish(tables.delete(self._run, table, ids))
 
     def finish(self, job: Job[Any]) -> None:
         """Deletes a job with the other writes, so they happen exactly once. Raises `LockLost` if it is gone."""
-        finish(queues.finish(self._run, job))
+        with self._run.usage.open("finish"):
+            finish(queues.finish(self._run, job))
 
 
 def for_core(work: Callable[[Transaction], Result]) -> Callable[[Run], Awaitable[Result]]:
@@ -88,6 +99,8 @@ def for_core(work: Callable[[Transaction], Result]) -> Callable[[Run], Awaitable
             return work(Transaction(run))
         except StopIteration as stop:
             raise CarriedStop(stop) from None
+        finally:
+            run.end()
 
     return call
 

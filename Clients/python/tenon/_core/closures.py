@@ -5,6 +5,7 @@ this check, the next run reads at the version of the check. That run needs no ch
 reads the same keys. So writers cannot starve a function that only reads.
 """
 
+import concurrent.futures
 import inspect
 import itertools
 import time
@@ -15,6 +16,7 @@ from .._errors import Conflict, HistoryGone, KeyReused, MalformedValue, NotUniqu
 from .calls import Calls
 from .retries import pause_after
 from .run import Run
+from .usage import left_behind
 
 Result = TypeVar("Result")
 
@@ -40,6 +42,8 @@ async def transact(calls: Calls, work: Callable[[Run], Awaitable[Result]]) -> Re
             failure = error  # Reads that contradict each other can be its cause.
         finally:
             run.end()
+        if failure is None:
+            run.usage.seal()
         steps = run.steps if failure is None else []
         outdated = await run.commit(steps) if steps or run.needs_check(earlier) else None
         if outdated is None:
@@ -60,6 +64,8 @@ async def transact(calls: Calls, work: Callable[[Run], Awaitable[Result]]) -> Re
 def _require_finished(result: object) -> None:
     if result is None:
         return
+    if isinstance(result, concurrent.futures.Future):
+        raise left_behind("its future completed")
     if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
         raise TypeError(
             "a transaction's function cannot return an awaitable or a generator: an async function needs an "

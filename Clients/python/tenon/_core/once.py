@@ -48,7 +48,7 @@ class Once:
         read = self._result_in(text)
         if self._returns is not None:
             require_same(result, read, "the result")
-        run.write(self._step | {"result64": to_base64(text)})
+        run.write_receipt(self._step | {"result64": to_base64(text)})
         self._is_committing = True
         return read
 

@@ -3,9 +3,10 @@
 import threading
 from collections.abc import Callable, Collection, Iterable
 
-from .._errors import Invalid, LockLost, TenonError, TooLarge
+from .._errors import LockLost, TenonError, TooLarge
 from .._values import Data, Item, Json, Range, bytes_in, described, error_in, item_in, step_json, to_base64, to_keys
 from .calls import PAGE_ITEMS, Calls
+from .usage import Usage
 from .view import View, up_to
 
 _READS_MAX = 4096
@@ -17,9 +18,9 @@ class Run:
     def __init__(self, calls: Calls) -> None:
         self.refusals: list[TenonError] = []
         """The errors that a rule in the node has concluded from the reads, which can contradict each other."""
+        self.usage = Usage()
         self._calls = calls
         self._mutex = threading.RLock()
-        self._is_over = False
         self._view = View()
         self._holders: dict[bytes, bytes] = {}
         self._delays: list[tuple[Json, float]] = []
@@ -119,7 +120,11 @@ class Run:
     def end(self) -> None:
         """Refuses all further reads and writes, and the answers of running reads."""
         with self._mutex:
-            self._is_over = True
+            self.usage.end()
+
+    def write_receipt(self, step: Json) -> None:
+        """Keeps the last step, after the function has ended."""
+        self._view.steps.append(step)
 
     def needs_check(self, earlier: "Run | None") -> bool:
         """Whether the reads can contradict each other."""
@@ -139,8 +144,7 @@ class Run:
         return int(answer["version"])
 
     def _running(self) -> View:
-        if self._is_over:
-            raise Invalid("the transaction is over: use it only until its function returns")
+        self.usage.require_running()
         return self._view
 
     async def _raise_if_final(self, added: Collection[bytes]) -> None:

@@ -3,8 +3,11 @@ package tenon;
 import static org.junit.jupiter.api.Assertions.*;
 
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 import tenon.TenonException.Kind;
@@ -56,6 +59,58 @@ final class MistakesTest extends SharedNode {
       return keys.async().get(key).thenRun(() -> tx.insert(wallets, WALLET));
     }));
     assertEquals(Optional.empty(), keys.get(key));
+  }
+
+  @Test void aCallAfterEachEndOfTheFunction() {
+    List<Transaction> kept = new ArrayList<>();
+    keys.transaction(kept::add);
+    keys.once(key, 1, null, kept::add);
+    for (Throwable end : List.of(new Exception(), new InterruptedException(), new Error(), Kind.DENIED.error(""))) {
+      assertSame(end, assertThrows(Throwable.class, () -> keys.transaction(tx -> {
+        kept.add(tx);
+        if (end instanceof Error error) throw error;
+        throw (Exception) end;
+      })));
+    }
+    List<String> logged = new ArrayList<>();
+    Logger log = Logger.getLogger("tenon");
+    log.setFilter(record -> !logged.add(record.getMessage()));
+    for (Transaction tx : kept) {
+      for (Executable call : List.<Executable>of(() -> tx.put("a", "1"), () -> tx.get("a"), () -> tx.append(key, key),
+          () -> tx.insert(wallets, WALLET), () -> tx.enqueue(MessageQueue.of("late", Long.class), 1L, Duration.ZERO))) {
+        assertTrue(assertFails(Kind.INVALID, call).getMessage().contains("transaction is over"));
+      }
+    }
+    log.setFilter(null);
+    // A failed function has committed nothing, so its late calls lose nothing.
+    assertEquals(2 * 5, logged.size());
+  }
+
+  @Test void aFunctionThatReturnsWhileAnotherThreadReads() throws Exception {
+    try (var node = new FakeNode(1); var faked = new Tenon(List.of(node.url()), "token")) {
+      node.hold();
+      Thread caller = Thread.currentThread();
+      List<CompletableFuture<?>> forgotten = new ArrayList<>();
+      assertRefused("join the future or thread", () -> faked.keyspace("default").transaction(tx -> {
+        tx.put("payer", "0");
+        forgotten.add(CompletableFuture.runAsync(() -> tx.put("payee", tx.get("payee").orElseThrow().text() + "1")));
+        FakeNode.Asked read = node.held.take();
+        node.behaviour = further -> {
+          if (further.kind() == read.kind()) further.answer("0");
+          else further.refuse(403, "denied"); // A commit ends with another error than the expected one.
+        };
+        return CompletableFuture.runAsync(() -> {
+          await(() -> caller.getState() == Thread.State.WAITING);
+          read.answer("0");
+        }).isDone();
+      }));
+      failure(Kind.INVALID, forgotten.get(0));
+    }
+  }
+
+  @Test void joinedFuturesAreComplete() {
+    keys.transaction(tx -> CompletableFuture.runAsync(() -> tx.insert(wallets, WALLET)).join());
+    assertEquals(Optional.of(WALLET), keys.get(wallets, 7));
   }
 
   @Test void noToken() { assertRefused("token create", () -> new Tenon(List.of(System.getenv("NODE_URL")), null)); }

@@ -93,7 +93,7 @@ public final class Keyspace extends PagedReads {
    * reads were consistent, but an InterruptedException does so at once.
    */
   public <T, E extends Exception> T transaction(Transaction.Work<T, E> work) throws E {
-    return Transaction.run(calls, work);
+    return Transaction.run(calls, tx -> tx.perform(work));
   }
 
   /**

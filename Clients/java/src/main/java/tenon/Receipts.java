@@ -39,8 +39,8 @@ final class Receipts<T, E extends Exception> {
     Json stored = calls.run(receipt(null), key, false);
     if (stored.is("found")) return outcome(stored);
     tx.requireAbsent(key);
-    Bytes result = Json.encoded(work.run(tx));
-    tx.addStep(receipt(lifetime).with("result", result.toString()));
+    Bytes result = Json.encoded(tx.perform(work));
+    tx.addReceipt(receipt(lifetime).with("result", result.toString()));
     // The first call also reads its result from JSON. So a result that a repetition could not read is never committed.
     return result.decoded(type);
   }

@@ -3,8 +3,6 @@ package tenon;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.*;
-import java.util.concurrent.CompletionStage;
-import java.util.concurrent.Future;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -15,6 +13,9 @@ import tenon.TenonException.Kind;
  *
  * <p>Reads go to the cluster at once, and show the run's earlier writes. Writes are kept until the function returns.
  * The first read of a key counts, also if a scan has passed the absent key.
+ *
+ * <p>Other threads can use the transaction until the function returns. If one of their calls is still running then, the
+ * transaction throws an IllegalArgumentException, and writes nothing. A later call fails as INVALID.
  */
 public final class Transaction implements Reads {
   /** The function of a transaction, which may throw an exception of your own. */
@@ -29,7 +30,7 @@ public final class Transaction implements Reads {
   private final List<Json> steps = new ArrayList<>();
   private final Map<Bytes, Bytes> holders = new HashMap<>();
   private final Mutex mutex = new Mutex();
-  private boolean isOver;
+  private final Usage usage = new Usage();
   /** Whether the run has read the newest values, even if its other reads have a version. */
   private boolean hasNewestReads;
   /** The error of a bound that has stopped the commit. */
@@ -158,8 +159,10 @@ public final class Transaction implements Reads {
   /** Adds a message that is due after a delay, which counts from the cluster's present time. */
   public <M> void enqueue(MessageQueue<M> queue, M message, Duration delay) {
     ClusterClock clock = calls.transport().clock;
-    if (!clock.isSet()) calls.run(calls.get(queue.waiting())); // Each answer has the time.
-    enqueue(queue, message, Instant.ofEpochMilli(clock.now()).plus(delay));
+    change(() -> {
+      if (!clock.isSet()) calls.run(calls.get(queue.waiting())); // Each answer has the time.
+      enqueue(queue, message, Instant.ofEpochMilli(clock.now()).plus(delay));
+    });
   }
 
   /**
@@ -167,14 +170,28 @@ public final class Transaction implements Reads {
    * worker has taken the job, the call fails as LOCK_LOST.
    */
   public void finish(Job<?> job) {
-    if (get(job.key()).isEmpty()) {
-      throw Kind.LOCK_LOST.error("the job is finished, or its lease has ended").naming(job.key(), Optional.empty());
-    }
-    delete(job.key());
+    change(() -> {
+      if (get(job.key()).isEmpty()) {
+        throw Kind.LOCK_LOST.error("the job is finished, or its lease has ended").naming(job.key(), Optional.empty());
+      }
+      delete(job.key());
+    });
   }
 
-  /** Adds a step that the run's reads do not see. */
-  void addStep(Json step) { running(() -> steps.add(step)); }
+  /** Runs the application's function. Afterwards, the transaction refuses all its calls. */
+  <T, E extends Exception> T perform(Work<T, E> work) throws E {
+    T result;
+    try {
+      result = work.run(this);
+    } finally {
+      usage.end();
+    }
+    usage.seal(result);
+    return result;
+  }
+
+  /** Adds the last step, after the function has ended. */
+  void addReceipt(Json step) { mutex.run(() -> steps.add(step)); }
 
   /** Counts a key as read without a value. */
   void requireAbsent(Bytes key) { mutex.run(() -> view.noteRead(key, Optional.empty())); }
@@ -185,6 +202,8 @@ public final class Transaction implements Reads {
   /**
    * Runs {@code work} until a run is committed. If a run without writes fails its check, the next run reads at the
    * version of this check. That run needs no check for the same keys, so writers cannot starve a reader.
+   *
+   * @param work gives the application's function to {@link #perform}
    */
   static <T, E extends Exception> T run(Calls calls, Work<T, E> work) throws E {
     long deadline = calls.end();
@@ -195,7 +214,7 @@ public final class Transaction implements Reads {
       T result = null;
       boolean hasThrown = false;
       try {
-        result = requireFinished(work.run(tx));
+        result = work.run(tx);
       } catch (Exception error) {
         if (error instanceof InterruptedException) throw error;
         if (error instanceof TenonException own && own.kind() == Kind.HISTORY_GONE && earlier != null) {
@@ -217,34 +236,31 @@ public final class Transaction implements Reads {
     }
   }
 
-  /** The commit would lack the writes of a future's later stages. */
-  private static <T> T requireFinished(T result) {
-    if (!(result instanceof Future || result instanceof CompletionStage)) return result;
-    throw new IllegalArgumentException(
-        "the function has returned a future, so nothing is written: join the future within the function");
-  }
+  private <T> T running(Supplier<T> call) { return usage.during(() -> mutex.get(call)); }
 
-  private <T> T running(Supplier<T> step) {
-    return mutex.get(() -> {
-      if (isOver) throw Kind.INVALID.error("the transaction is over: use it only until its function returns");
-      return step.get();
+  private void change(Runnable call) {
+    running(() -> {
+      call.run();
+      return null;
     });
   }
 
+  /** Adds a step that the run's reads do not see. */
+  private void addStep(Json step) { change(() -> steps.add(step)); }
+
   private void write(Bytes key, Json step) {
-    running(() -> {
+    change(() -> {
       view.noteWrite(key, step);
-      return steps.add(step);
+      steps.add(step);
     });
   }
 
   private TableSteps tables() { return new TableSteps(calls, view, this::write); }
 
-  private void changeRecords(Consumer<TableSteps> change) {
-    running(() -> {
+  private void changeRecords(Consumer<TableSteps> call) {
+    change(() -> {
       hasNewestReads = true;
-      change.accept(tables());
-      return null;
+      call.accept(tables());
     });
   }
 
@@ -261,7 +277,6 @@ public final class Transaction implements Reads {
   /** Commits, or only checks the reads. Returns null after a success, or the version at which a read was outdated. */
   private Long end(boolean keepsWrites, Transaction earlier) {
     return mutex.get(() -> {
-      isOver = true;
       if (!keepsWrites) steps.clear();
       if (steps.isEmpty() && holders.isEmpty() && !needsCheck(earlier)) return null;
       Json answer = send(holders, steps, !steps.isEmpty());
