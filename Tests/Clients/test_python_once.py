@@ -1,5 +1,6 @@
 """Declines that a business key remembers, and additions to values that are no whole numbers."""
 
+from proxy import GET, JSON
 from python_library import PythonTest, operations, tenon
 
 
@@ -56,11 +57,12 @@ class Declines(PythonTest):
             self.assertIsNone(caught.exception.failed_key)
         self.assertIsNone(self.keys.get(self.order))
 
-    def test_a_payment_takes_two_requests(self) -> None:
+    def test_a_payment_takes_a_get_and_a_commit(self) -> None:
         self.keys.put(self.balance, "30")
         proxy, keys = self.observed()
         keys.once(self.order, 30, self.pay)
-        self.assertEqual([each["op"] for each in operations(proxy)], ["receipt", "txn"])
+        self.assertEqual([frame.kind for frame in proxy.frames], [GET, JSON])
+        self.assertEqual([each["op"] for each in operations(proxy)], ["txn"])
 
 
 class AsyncDeclines(Declines):

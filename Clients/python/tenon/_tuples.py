@@ -27,6 +27,7 @@ _FALSE, _TRUE, _UUID, _STAMP = 0x26, 0x27, 0x30, 0x33
 # An integer with this number of bytes or more states its length in a further byte.
 _LONG = 9
 _DEPTH_MAX = 8
+_TEXT_START = bytes([_TEXT])
 _ESCAPED_ZERO = b"\0\xff"
 _END = re.compile(b"\0(?!\xff)")
 
@@ -49,9 +50,9 @@ def unpack(key: bytes) -> tuple[Part, ...]:
 
 
 def _encode(part: Part) -> bytes:
+    if isinstance(part, str):
+        return _TEXT_START + part.encode().replace(b"\0", _ESCAPED_ZERO) + b"\0"
     match part:
-        case str():
-            return b"%c%b\0" % (_TEXT, part.encode().replace(b"\0", _ESCAPED_ZERO))
         case None:
             return b"\0"
         case bytes():

@@ -40,7 +40,7 @@ def to_keys(keys: Iterable[Data]) -> list[bytes]:
 
 def to_base64(data: Data) -> str:
     """Returns the form of bytes in a request."""
-    return binascii.b2a_base64(to_bytes(data), newline=False).decode()
+    return binascii.b2a_base64(data if type(data) is bytes else to_bytes(data), newline=False).decode()
 
 
 def bytes_in(answer: Json, name: str) -> bytes:
@@ -171,19 +171,33 @@ def range_in(fields: Json) -> Range:
     return Range(start, bytes_in(fields, "to") if has_bytes(fields, "to") else None)
 
 
+def lifetime_json(expires_in: float | None) -> Json:
+    """Returns the field of a TTL, or no field."""
+    return {} if expires_in is None else {"expiresInMs": milliseconds(expires_in)}
+
+
 def step_json(op: str, key: Data, expires_in: float | None = None, **fields: object) -> Json:
     """Returns an operation on one key, as a request or as a step."""
-    lifetime = {} if expires_in is None else {"expiresInMs": milliseconds(expires_in)}
-    return {"op": op, "key64": to_base64(key)} | fields | lifetime
+    step = {"op": op, "key64": to_base64(key), **fields}
+    return step if expires_in is None else step | lifetime_json(expires_in)
 
 
 def amount_json(amount: int, bounds: tuple[int, int]) -> Json:
-    """Returns the fields of an addition or an adjustment."""
-    for name, number in ("amount", amount), ("minimum", bounds[0]), ("maximum", bounds[1]):
-        if not isinstance(number, int) or isinstance(number, bool):
-            remedy = "count money in whole minor units, such as 10050 cents for 100.50"
-            raise TypeError(f"the {name} must be an int, not a {type(number).__name__}: {remedy}")
-    return {"amount": amount, "min": bounds[0], "max": bounds[1]}
+    """Returns the fields of an addition or an adjustment. It omits the default bounds."""
+    minimum, maximum = bounds
+    fields = {"amount": _whole(amount, "amount")}
+    if minimum is not INT_MIN:
+        fields["min"] = _whole(minimum, "minimum")
+    if maximum is not INT_MAX:
+        fields["max"] = _whole(maximum, "maximum")
+    return fields
+
+
+def _whole(number: int, name: str) -> int:
+    if not isinstance(number, int) or isinstance(number, bool):
+        remedy = "count money in whole minor units, such as 10050 cents for 100.50"
+        raise TypeError(f"the {name} must be an int, not a {type(number).__name__}: {remedy}")
+    return number
 
 
 def addition_json(key: Data, amount: int, bounds: tuple[int, int], expires_in: float | None, keep_expiry: bool) -> Json:

@@ -14,7 +14,8 @@ def added(key: bytes, item: Item | None, step: Json) -> Item | ConditionFailed |
     if not (_NUMBER.fullmatch(value) and INT_MIN <= int(value) <= INT_MAX):
         return no_number(key)
     total = int(value) + step["amount"]
-    return Item(key, b"%d" % total, 0) if step["min"] <= total <= step["max"] else out_of_bounds(key, item)
+    fits = step.get("min", INT_MIN) <= total <= step.get("max", INT_MAX)
+    return Item(key, b"%d" % total, 0) if fits else out_of_bounds(key, item)
 
 
 def out_of_bounds(key: bytes, current: Item | None) -> ConditionFailed:

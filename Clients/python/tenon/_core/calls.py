@@ -11,7 +11,7 @@ from .sender import Sender
 PAGE_ITEMS = 1000
 
 
-@dataclass(frozen=True)
+@dataclass(slots=True)
 class Calls:
     """Sends the operations of a keyspace. Without a deadline, each has the whole timeout.
 

@@ -8,7 +8,7 @@ from typing import Any, NoReturn
 from .._errors import ConditionFailed, MalformedValue
 from .._json.faithful import request_json, require_same, to_json
 from .._json.reader import from_json
-from .._values import Data, Json, bytes_in, has_bytes, milliseconds, step_json, to_base64, to_bytes
+from .._values import Data, Json, bytes_in, has_bytes, lifetime_json, to_base64, to_bytes
 from .additions import out_of_bounds
 from .calls import Calls
 from .closures import transact
@@ -21,8 +21,8 @@ class Once:
     def __init__(self, calls: Calls, key: Data, request: object, expires_in: float | None, returns: object) -> None:
         self._calls = Calls(calls.sender, calls.keyspace, calls.timeout, calls.end())
         self._key = to_bytes(key)
-        self._question = step_json("receipt", self._key, request64=to_base64(request_json(request)))
-        self._step = self._question | ({} if expires_in is None else {"expiresInMs": milliseconds(expires_in)})
+        self._question = {"op": "receipt", "key64": to_base64(self._key), "request64": to_base64(request_json(request))}
+        self._step = self._question | lifetime_json(expires_in)
         self._returns = returns
         self._is_committing = False
 
@@ -40,17 +40,23 @@ class Once:
 
     async def _attempt(self, run: Run, work: Callable[[Run], Awaitable[object]]) -> Any:
         self._is_committing = False
-        if receipt := await self._receipt():
+        # A repetition must not run the function. Most keys are unused, and a get is the cheapest way to learn this.
+        if await self._calls.get(self._key) and (receipt := await self._receipt()):
             return self._outcome(receipt)
         run.note_absent(self._key)
         result = await work(run)
-        text = _plain_json(result) if self._returns is None else to_json(result)
-        read = self._result_in(text)
-        if self._returns is not None:
-            require_same(result, read, "the result")
+        text, read = self._round_trip(result)
         run.write_receipt(self._step | {"result64": to_base64(text)})
         self._is_committing = True
         return read
+
+    def _round_trip(self, result: object) -> tuple[bytes, Any]:
+        """Returns the JSON of a result, and the value that a repetition reads from it."""
+        if self._returns is None:
+            return (b"null", None) if result is None else (text := _plain_json(result), self._result_in(text))
+        read = self._result_in(text := to_json(result))
+        require_same(result, read, "the result")
+        return text, read
 
     async def _receipt(self) -> Json | None:
         answer = await self._calls.run(self._question, near=self._key)

@@ -103,12 +103,12 @@ class Run:
     def write(self, step: Json) -> None:
         """Keeps any step for the commit."""
         with self._mutex:
-            self._running().write(step)
+            self._running().steps.append(step)
 
     def write_delayed(self, step: Json, seconds: float) -> None:
         """Keeps a step that is due some time after the commit, by the cluster's clock."""
         with self._mutex:
-            self._running().write(step)
+            self._running().steps.append(step)
             self._delays.append((step, seconds))
 
     def require(self, lock: bytes, holder: str) -> None:
@@ -168,7 +168,7 @@ class Run:
     async def _send(self, guards: list[Json], steps: list[Json], is_write: bool) -> Json:
         """Runs steps on the condition that the guards and all reads hold."""
         view = self._view
-        body = {"op": "txn", "if": guards + view.conditions(), "scanned": view.scanned_json(), "then": steps}
+        body = {"op": "txn", "if": guards + view.conditions(), "then": steps, **view.scanned_json()}
         set_time = self._set_due_times if self._delays else None
         return await self._calls.run(body, near=view.first_key(), is_write=is_write, set_time=set_time)
 

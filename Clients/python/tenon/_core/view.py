@@ -15,7 +15,16 @@ class View:
         self.scanned: list[Range] = []
         """In these ranges, `reads` has every key with a value."""
         self.steps: list[Json] = []
-        self._steps_of_key: dict[bytes, list[Json]] = {}
+        self._sorted_steps: dict[bytes, list[Json]] = {}
+        self._sorted_count = 0
+
+    @property
+    def _steps_of_key(self) -> dict[bytes, list[Json]]:
+        """Most runs never read after a write, so the steps get their keys only on demand."""
+        for step in filter(_writes_key, self.steps[self._sorted_count :]):
+            self._sorted_steps.setdefault(bytes_in(step, "key"), []).append(step)
+        self._sorted_count = len(self.steps)
+        return self._sorted_steps
 
     def knows(self, key: bytes) -> bool:
         """Whether a key counts as read."""
@@ -30,16 +39,10 @@ class View:
         if not self.knows(key):
             self.reads[key] = item
 
-    def write(self, step: Json) -> None:
-        """Takes a step."""
-        self.steps.append(step)
-        if _writes_key(step):
-            self._steps_of_key.setdefault(bytes_in(step, "key"), []).append(step)
-
     def item(self, key: bytes) -> Item | None:
         """Returns a known key after the writes so far."""
         item = self.reads.get(key)
-        for step in self._steps_of_key.get(key, ()):
+        for step in self._steps_of_key.get(key, ()) if self.steps else ():
             if not isinstance(result := _after(step, key, item), TenonError):
                 item = result
         return item
@@ -92,8 +95,7 @@ class View:
 
     def take_steps(self, answer: Json) -> None:
         """Takes the writes with which the node has answered `within`."""
-        for step in answer.get("then", ()):
-            self.write(step)
+        self.steps.extend(answer.get("then", ()))
 
     def conditions(self) -> list[Json]:
         """Returns the conditions that hold as long as no read key changes."""
@@ -104,13 +106,14 @@ class View:
             for key, item in self.reads.items()
         ]
 
-    def scanned_json(self) -> list[Json]:
-        """Returns the field `scanned` of a commit."""
-        return [range_json(keys) for keys in self.scanned]
+    def scanned_json(self) -> Json:
+        """Returns the field `scanned` of a commit, or no field."""
+        return {"scanned": [range_json(keys) for keys in self.scanned]} if self.scanned else {}
 
     def first_key(self) -> bytes:
         """Returns a key of the commit, or no bytes."""
-        return next(iter(self._steps_of_key or self.reads), b"")
+        written = next(filter(_writes_key, self.steps), None)
+        return bytes_in(written, "key") if written else next(iter(self.reads), b"")
 
 
 def up_to(last: bytes, keys: Range, reverse: bool) -> Range:

@@ -5,14 +5,16 @@ JSON names no class. So in a field of the type `Deposit | Withdrawal`, a withdra
 
 import contextlib
 import dataclasses
+import enum
 import functools
 import inspect
 import json
-from typing import NoReturn, get_type_hints
+from collections.abc import Callable
+from typing import Any, NoReturn, get_type_hints
 
 from .._errors import MalformedValue
 from .reader import from_json, parsed
-from .writer import Writer, named
+from .writer import Writer, labels, named, quoted
 
 
 def _refuse_float(text: str) -> NoReturn:
@@ -21,6 +23,7 @@ def _refuse_float(text: str) -> NoReturn:
 
 _sorted_json = json.JSONEncoder(sort_keys=True, ensure_ascii=False, separators=(",", ":")).encode
 _refusing_floats = json.JSONDecoder(parse_float=_refuse_float, parse_constant=_refuse_float).decode
+_SIMPLE_WRITERS: dict[type, Callable[[Any], str]] = {str: quoted, int: str, bool: json.dumps}
 
 
 def to_json(value: object) -> bytes:
@@ -30,6 +33,8 @@ def to_json(value: object) -> bytes:
     datetime and bytes. A decimal keeps its digits. A datetime is rounded to milliseconds.
     Raises `TypeError` if `from_json` would refuse or change a field of a dataclass.
     """
+    if text := _simple_json(value):
+        return text.encode()
     text = _stored(value)
     _require_readable(value, text)
     return text.encode()
@@ -37,6 +42,8 @@ def to_json(value: object) -> bytes:
 
 def request_json(request: object) -> bytes:
     """Returns the text of a request. It must never change, because stored receipts have its digest."""
+    if text := _simple_json(request):
+        return text.encode()
     with contextlib.suppress(TypeError):
         return _plain_request(request)
     text = Writer(is_request=True).text(request, depth=0)
@@ -83,7 +90,7 @@ def _require_readable(value: object, text: str | None = None) -> None:
     if isinstance(value, list | tuple | dict):
         for part in value.values() if isinstance(value, dict) else value:
             _require_readable(part)
-    elif dataclasses.is_dataclass(value) and not _is_simple(value):
+    elif dataclasses.is_dataclass(value) and not _simple_json(value):
         name = type(value).__name__
         try:
             read = from_json(text or _stored(value), type(value))
@@ -92,21 +99,27 @@ def _require_readable(value: object, text: str | None = None) -> None:
         require_same(value, read, name)
 
 
-def _is_simple(value: object) -> bool:
-    """Whether a dataclass has only texts, integers and bools of their declared types, which JSON cannot change."""
+def _simple_json(value: object) -> str | None:
+    """Writes a dataclass that has only texts, integers and bools of their declared types, which JSON cannot change."""
     kind: type = type(value)
-    fields = _simple_fields(kind)
-    return bool(fields) and all(type(getattr(value, name)) is declared for name, declared in fields.items())
+    parts = []
+    for name, label, declared in _simple_fields(kind):
+        if type(part := getattr(value, name)) is not declared:
+            return None
+        parts.append(label + _SIMPLE_WRITERS[declared](part))
+    return f"{{{','.join(parts)}}}" if parts else None
 
 
 @functools.lru_cache(maxsize=1024)
-def _simple_fields(kind: type) -> dict[str, type]:
-    """Returns no fields if any has another type, or if the class does more than to store them."""
+def _simple_fields(kind: type) -> list[tuple[str, str, type]]:
+    """Returns names, labels and types. Returns no fields if any has another type, or if the class does more."""
+    if not dataclasses.is_dataclass(kind) or issubclass(kind, enum.Enum | list | tuple | dict | str | int | float):
+        return []
     try:
         declared = get_type_hints(kind)
         names = {field.name for field in dataclasses.fields(kind)}
         only_stores = inspect.signature(kind).parameters.keys() == names and not hasattr(kind, "__post_init__")
     except (NameError, TypeError, ValueError):
-        return {}
-    fields = {name: declared[name] for name in names}
-    return fields if only_stores and all(each in (str, int, bool) for each in fields.values()) else {}
+        return []
+    fields = [(name, label, declared[name]) for name, label in labels(kind)]
+    return fields if only_stores and all(each in (str, int, bool) for _, _, each in fields) else []

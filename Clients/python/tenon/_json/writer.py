@@ -29,7 +29,7 @@ class Writer:
     def text(self, value: object, depth: int) -> str:
         """Returns the JSON of a value that lies `depth` levels deep."""
         if type(value) is str:
-            return _quoted(value)
+            return quoted(value)
         if type(value) is int:
             return str(value)
         if depth > _DEPTH_MAX:
@@ -51,19 +51,19 @@ class Writer:
         kind: type = type(value)
         parts = [
             label + self.text(part, depth + 1)
-            for name, label in _labels(kind)
+            for name, label in labels(kind)
             if (part := getattr(value, name)) is not None or not self.is_request
         ]
         return f"{{{','.join(parts)}}}"
 
     def _object(self, members: dict[str, object], depth: int) -> str:
-        parts = [f"{_quoted(name)}:{self.text(members[name], depth + 1)}" for name in sorted(members)]
+        parts = [f"{quoted(name)}:{self.text(members[name], depth + 1)}" for name in sorted(members)]
         return f"{{{','.join(parts)}}}"
 
     def _scalar(self, value: object) -> str:
         match value:
             case str():
-                return _quoted(value)
+                return quoted(value)
             case float() if self.is_request:
                 raise TypeError(f"the request contains the float {value}: give a Decimal, an integer or a string")
             case None | int() | float():
@@ -72,21 +72,22 @@ class Writer:
                 # Swift's Decimal has no scale, so 30.50 and 30.5 must be the same request.
                 return decimal_text(value, keeps_scale=not self.is_request)
             case UUID():
-                return _quoted(str(value).upper())
+                return quoted(str(value).upper())
             case datetime():
-                return _quoted(instant_text(value))
+                return quoted(instant_text(value))
             case bytes():
-                return _quoted(base64.b64encode(value).decode())
+                return quoted(base64.b64encode(value).decode())
         raise TypeError(f"a {type(value).__name__} has no JSON: use a dataclass, a dict, a list or a string")
 
 
 @functools.lru_cache(maxsize=1024)
-def _labels(kind: type) -> list[tuple[str, str]]:
+def labels(kind: type) -> list[tuple[str, str]]:
     """Returns the sorted fields of a dataclass, each with the JSON that precedes its value."""
-    return sorted((field.name, f"{_quoted(field.name)}:") for field in dataclasses.fields(kind))
+    return sorted((field.name, f"{quoted(field.name)}:") for field in dataclasses.fields(kind))
 
 
-def _quoted(text: str) -> str:
+def quoted(text: str) -> str:
+    """Returns the JSON of a text."""
     return json.encoder.encode_basestring(text).replace("/", "\\/")
 
 

@@ -32,7 +32,8 @@ final class Additions {
   private static Bytes sum(long before, Json step) {
     try {
       long sum = Math.addExact(before, step.number("amount"));
-      return sum >= step.number("min") && sum <= step.number("max") ? Bytes.of(Long.toString(sum)) : null;
+      boolean isOutside = step.has("min") && sum < step.number("min") || step.has("max") && sum > step.number("max");
+      return isOutside ? null : Bytes.of(Long.toString(sum));
     } catch (ArithmeticException overflow) {
       return null;
     }

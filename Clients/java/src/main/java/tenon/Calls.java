@@ -34,7 +34,8 @@ record Calls(Transport transport, String keyspace, long timeout, Long deadline, 
   }
 
   static Json addition(String op, Bytes key, long amount, long min, long max, Duration lifetime, boolean keeps) {
-    return operation(op, key, lifetime).with("amount", amount).with("min", min).with("max", max)
+    return operation(op, key, lifetime).with("amount", amount)
+        .with("min", min == Long.MIN_VALUE ? null : min).with("max", max == Long.MAX_VALUE ? null : max)
         .with("keepLifetime", lifetime == null && keeps ? null : keeps);
   }
 

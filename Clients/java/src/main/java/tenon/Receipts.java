@@ -36,8 +36,11 @@ final class Receipts<T, E extends Exception> {
 
   private T runUnlessStored(Calls calls, Transaction tx) throws E {
     lastRun = tx;
-    Json stored = calls.run(receipt(null), key, false);
-    if (stored.is("found")) return outcome(stored);
+    // A repetition must not run the function. Most keys are unused, and a get is the cheapest way to learn this.
+    if (calls.run(calls.get(key)).isPresent()) {
+      Json stored = calls.run(receipt(null), key, false);
+      if (stored.is("found")) return outcome(stored);
+    }
     tx.requireAbsent(key);
     Bytes result = Json.encoded(tx.perform(work));
     tx.addReceipt(receipt(lifetime).with("result", result.toString()));

@@ -118,7 +118,7 @@ final class TransactionView {
     guards.forEach((key, holder) -> conditions.add(new Json().with("key64", key).with("value64", holder)));
     reads.forEach((key, item) -> conditions.add(new Json().with("key64", key)
         .with(item.isPresent() ? "version" : "absent", item.isPresent() ? item.get().version() : true)));
-    List<Json> ranges = scanned.stream().map(Range::json).toList();
+    List<Json> ranges = scanned.isEmpty() ? null : scanned.stream().map(Range::json).toList();
     return new Json().with("op", "txn").with("if", conditions).with("scanned", ranges);
   }
 
