@@ -126,6 +126,8 @@ class Program:
     # With few threads, the JIT compiler gets its share of the cores.
     COMPILING_CALLS = 8
     COMPILING_SECONDS = 4
+    # HotSpot's last tier compiles a method after up to 15,000 calls, and then needs time itself.
+    COMPILING_OPERATIONS = 30_000
     TRIAL_SECONDS = 0.75
 
     def __init__(self, system: str, cluster: Cluster, load: Load, cleanup: ExitStack) -> None:
@@ -142,7 +144,7 @@ class Program:
             [*PROGRAMS[self._language], *arguments], env=os.environ | variables, text=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         cleanup.callback(self._process.kill)
-        if self._language == "java":
+        while self._language == "java" and self.operations < self.COMPILING_OPERATIONS:
             self._run(self.COMPILING_CALLS, self.COMPILING_SECONDS, "threads")
 
     def warm_up(self, load: Load) -> None:
