@@ -1,19 +1,17 @@
 """Sends the commands of scenarios to a driver of each library, and causes the faults."""
 
-import atexit
 import base64
 import concurrent.futures
 import contextlib
-import functools
+import fcntl
+import hashlib
 import json
 import os
 import re
 import select
-import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from dataclasses import dataclass
@@ -24,11 +22,15 @@ from commands import PATIENCE, Failure, eventually, run
 from proxy import Losses, Proxy
 
 HERE = Path(__file__).resolve().parent
+SHARED = Path(os.environ["TENON_TEST_FOLDER"])
+# A node fills its log with zeros before it writes there.
+SMALL_LOG = "--serve-option=segment-bytes=9MiB"
 # The blocking client of Python, and its client for asyncio.
 PYTHONS = "Python", "asyncio"
 SOURCES = dict.fromkeys(PYTHONS, ROOT / "Clients/python") | {"Java": ROOT / "Clients/java"}
 # The first tier of the compiler starts faster, and needs less of two busy cores.
 JAVA = "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"
+JAVAC = "javac", *(f"-J{option}" for option in JAVA[1:]), "-encoding", "UTF-8", "-proc:none"
 # Keys such as a, m and z, and the accounts of the bank, lie in different tablets.
 BORDERS = "bank/3", "bank/6", "card/5", "list/c", "n"
 
@@ -214,7 +216,7 @@ class Performance:
 class DriverTest(ClusterTest):
     """Tests that share three nodes with several tablets."""
 
-    options = ()
+    options = (SMALL_LOG,)
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -243,11 +245,13 @@ def started(name: str, source: Path | None = None, **environment: str) -> contex
     return contextlib.closing(Driver(name, command, **environment))
 
 
-@functools.cache
 def compiled(source: Path) -> str:
-    """Returns the class path of the Java library in `source`, with the driver."""
-    classes = tempfile.mkdtemp(prefix="tenon-classes-")
-    atexit.register(shutil.rmtree, classes)
-    driver = HERE / "Driver.java", HERE / "java/tenon/Bills.java"
-    run("javac", "-J-XX:TieredStopAtLevel=1", "-d", classes, *driver, *source.glob("src/main/java/tenon/*.java"))
-    return classes
+    """Returns the class path of the Java library in `source`, with the driver. Only the first lane compiles it."""
+    classes = SHARED / hashlib.sha256(bytes(source)).hexdigest()
+    with classes.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not classes.exists():
+            draft, driver = classes.with_suffix(".new"), (HERE / "Driver.java", HERE / "java/tenon/Bills.java")
+            run(*JAVAC, "-d", draft, *driver, *source.glob("src/main/java/tenon/*.java"))
+            draft.rename(classes)
+    return str(classes)

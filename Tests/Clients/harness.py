@@ -13,7 +13,7 @@ from typing import Any
 
 from cluster import ClusterTest, HTTPCluster
 from commands import eventually
-from conductor import SOURCES, Driver, started
+from conductor import SMALL_LOG, SOURCES, Driver, started
 from proxy import Proxy
 
 # The shared node accepts these names in the header Host.
@@ -30,7 +30,7 @@ def refusal(status: int, error: str, headers: str = "", message: str = "made up"
 
 @functools.cache
 def shared_node() -> HTTPCluster:
-    cluster = HTTPCluster("--nodes", 1, settings=[f"http-host={NAME},{NAME_WITH_UNDERSCORE}"])
+    cluster = HTTPCluster("--nodes", 1, SMALL_LOG, settings=[f"http-host={NAME},{NAME_WITH_UNDERSCORE}"])
     atexit.register(cluster.stop)
     return cluster
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from cluster import ROOT, TENON
 from commands import eventually, free_port, run
-from conductor import HERE, SOURCES, started
+from conductor import HERE, JAVA, JAVAC, SOURCES, compiled, started
 from harness import NAME, OneNodeTest
 
 # Debian's jar names all further jars of JUnit in its manifest.
@@ -29,20 +29,21 @@ class Java(OneNodeTest):
     @classmethod
     def setUpClass(cls) -> None:
         super().setUpClass()
-        cls.classes = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="tenon-classes-"))
-        sources = *SOURCES["Java"].rglob("*.java"), *HERE.glob("java/tenon/*.java")
-        run("javac", "-J-XX:TieredStopAtLevel=1", "-encoding", "UTF-8", "-cp", JUNIT, "-d", cls.classes, *sources)
+        folder = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="tenon-classes-"))
+        cls.classes = f"{folder}:{compiled(SOURCES['Java'])}:{JUNIT}"
+        sources = *SOURCES["Java"].glob("junit/**/*.java"), *HERE.glob("java/tenon/*.java")
+        run(*JAVAC, "-cp", cls.classes, "-d", folder, *sources)
 
-    def junit(self, name: str, *settings: str, status: int = 0, program: str = "java") -> str:
-        """Runs the tests of a class, which must leave no process and no file. Returns their report."""
+    def junit(self, names: str, *settings: str, status: int = 0, program: str = "java") -> str:
+        """Runs the tests of some classes, which must leave no process and no file. Returns their report."""
         folder = self.folder()
         environment = os.environ | {"NODE_URL": self.cluster.origins["n1"], "NODE_TOKEN": self.cluster.admin}
         environment["NODE_OWN_URL"] = "http://" + self.cluster.environment["TENON_ENDPOINTS"].split(",")[0]
         # The extension must not pass such variables on to its commands.
         environment["TENON_ENDPOINTS"] = f"127.0.0.1:{free_port()}"
-        java = program, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", f"-Djava.io.tmpdir={folder}", *settings
-        launcher = "-cp", f"{self.classes}:{JUNIT}", "org.junit.platform.console.ConsoleLauncher"
-        options = "--fail-if-no-tests", "--disable-ansi-colors", "--select-class", f"tenon.{name}"
+        java = program, *JAVA[1:], f"-Djava.io.tmpdir={folder}", *settings
+        launcher = "-cp", self.classes, "org.junit.platform.console.ConsoleLauncher"
+        options = "--fail-if-no-tests", "--disable-ansi-colors", *(f"--select-class=tenon.{name}" for name in names.split())
         try:
             report = run(*java, *launcher, *options, env=environment, status=status).stdout
             self.assertEqual(list(folder.iterdir()), [])
@@ -52,38 +53,17 @@ class Java(OneNodeTest):
             for process in processes_that_name(folder):
                 os.kill(process, signal.SIGKILL)
 
-    def test_json(self) -> None:
-        self.junit("JsonTest")
-
-    def test_records(self) -> None:
-        self.junit("RecordsTest")
-
-    def test_declines(self) -> None:
-        self.junit("DeclinesTest")
-
-    def test_mistakes(self) -> None:
-        self.junit("MistakesTest")
-
-    def test_tables(self) -> None:
-        self.junit("TablesTest")
-
-    def test_queues(self) -> None:
-        self.junit("QueuesTest")
-
-    def test_the_format_of_frames(self) -> None:
-        self.junit("FrameFormatTest")
-
-    def test_frames(self) -> None:
-        self.junit("FramesTest")
+    def test_the_library(self) -> None:
+        names = sorted(file.stem for file in HERE.glob("java/tenon/*Test.java"))
+        report = self.junit(" ".join(names))
+        for name in names:
+            self.assertIn(f" {name} ", report)
 
     def test_frames_on_virtual_threads(self) -> None:
         newer = [java for java in Path("/usr/lib/jvm").glob("*/bin/java") if re.search(r"-(2[1-9]|[3-9]\d)-", str(java))]
         if not newer:
             self.skipTest("no JDK has virtual threads")
         self.assertIn(" 0 tests aborted", self.junit("FramesTest", program=str(newer[0])))
-
-    def test_futures(self) -> None:
-        self.junit("FuturesTest")
 
     def test_the_extension_gives_each_test_a_keyspace(self) -> None:
         self.junit("ExtensionUses$OneNode")
@@ -113,10 +93,10 @@ class Java(OneNodeTest):
         for program, name in re.findall(r"(?s)```java\n(import .*?class (\w+) .*?)```", guide):
             (folder / f"{name}.java").write_text(program)
         classes = ":".join([*jars, JUNIT, str(folder)])
-        run("javac", "-J-XX:TieredStopAtLevel=1", "-cp", classes, *folder.glob("*.java"))
+        run(*JAVAC, "-cp", classes, *folder.glob("*.java"))
         (folder / "tenon").symlink_to(TENON)
         launcher = "org.junit.platform.console.ConsoleLauncher", "--fail-if-no-tests", "--select-class", "TransferTest"
-        run("java", "-XX:TieredStopAtLevel=1", "-cp", classes, *launcher, env={"PATH": f"{folder}:{os.environ['PATH']}"})
+        run(*JAVA, "-cp", classes, *launcher, env={"PATH": f"{folder}:{os.environ['PATH']}"})
 
 
 class FirstLookup(OneNodeTest):

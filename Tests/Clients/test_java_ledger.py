@@ -6,19 +6,20 @@ import tempfile
 
 from cluster import ROOT, ClusterTest
 from commands import PATIENCE, eventually, run
+from conductor import JAVA, JAVAC, SMALL_LOG
 
 
 class JavaLedger(ClusterTest):
     """The ledger owns the keyspace `default`, so it needs a node of its own."""
 
-    options = "--nodes", 1
+    options = "--nodes", 1, SMALL_LOG
 
     def setUp(self) -> None:
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="tenon-ledger-"))
         jar = run(ROOT / "Clients/java/build", folder).stdout.strip()
         source = ROOT / "Examples/Ledger/java/Ledger.java"
-        run("javac", "-J-XX:TieredStopAtLevel=1", "-Xlint:all", "-Werror", "-cp", jar, "-d", folder, source)
-        self.command = "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{jar}:{folder}", "Ledger"
+        run(*JAVAC, "-Xlint:all", "-Werror", "-cp", jar, "-d", folder, source)
+        self.command = *JAVA, "-cp", f"{jar}:{folder}", "Ledger"
         self.environment = os.environ | {"TENON_URLS": self.cluster.origins["n1"], "TENON_TOKEN": self.cluster.admin}
 
     def ledger(self, line: str, status: int = 0) -> str:
@@ -43,7 +44,7 @@ class JavaLedger(ClusterTest):
         self.ledger("capture h1")
         self.assertEqual(self.ledger("transfer t3 b a 40", status=1), "notEnoughMoney\n")
         self.start("expire")
-        eventually(lambda: self.ledger("balances alice") == "a -50\n", what="the expired hold has returned its money")
+        eventually(lambda: self.ledger("balances alice") == "a -50\n", what="the expired hold has returned its money", pause=0.2)
         self.assertEqual(self.ledger("capture h2", status=1), 'unknownHold("h2")\n')
         self.assertEqual(self.ledger("statement b"), "h1 a 20\nt1 a 30\n")
         self.assertEqual(self.ledger("audit"), "0\n")

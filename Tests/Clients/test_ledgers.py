@@ -15,7 +15,7 @@ from typing import Any
 
 from cluster import ROOT, ClusterTest
 from commands import eventually, run
-from conductor import HERE, JAVA, SOURCES, Driver, compiled
+from conductor import HERE, JAVA, JAVAC, SMALL_LOG, SOURCES, Driver, compiled
 
 EXAMPLES = ROOT / "Examples/Ledger"
 OVERDRAFT = 300
@@ -118,12 +118,12 @@ def texts(transfers: list[dict[str, Any]]) -> list[str]:
 
 
 class Ledgers(ClusterTest):
-    options = ()
+    options = (SMALL_LOG,)
 
     def setUp(self) -> None:
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="tenon-ledgers-"))
         library = compiled(SOURCES["Java"])
-        run("javac", "-J-XX:TieredStopAtLevel=1", "-cp", library, "-d", folder, EXAMPLES / "java/Ledger.java", HERE / "LedgerDriver.java")
+        run(*JAVAC, "-cp", library, "-d", folder, EXAMPLES / "java/Ledger.java", HERE / "LedgerDriver.java")
         self.swift = self.teller("Swift", [os.environ["TENON_DRIVER_BINARY"]])
         self.tellers = [
             self.swift,

@@ -7,7 +7,7 @@ import sys
 
 from cluster import ROOT, ClusterTest
 from commands import PATIENCE, eventually, run
-from conductor import SOURCES
+from conductor import SMALL_LOG, SOURCES
 
 LEDGER = sys.executable, ROOT / "Examples/Ledger/python/ledger.py"
 
@@ -15,7 +15,7 @@ LEDGER = sys.executable, ROOT / "Examples/Ledger/python/ledger.py"
 class Ledger(ClusterTest):
     """The ledger owns the keyspace `default`, so it needs a node of its own."""
 
-    options = "--nodes", 1
+    options = "--nodes", 1, SMALL_LOG
 
     def setUp(self) -> None:
         cluster = {"TENON_URLS": self.cluster.origins["n1"], "TENON_TOKEN": self.cluster.admin}

@@ -6,7 +6,7 @@ import unittest
 
 from cluster import HTTPCluster
 from commands import PATIENCE, eventually, free_port
-from conductor import Driver, Performance, scenarios, started
+from conductor import SMALL_LOG, Driver, Performance, scenarios, started
 
 
 class RecoveredPerformance(Performance):
@@ -61,7 +61,7 @@ class Recovery(unittest.TestCase):
     def play(self, name: str, other: str) -> None:
         drivers = [self.enterContext(started(each)) for each in (name, other)]
         (scenario,) = (each for each in scenarios() if each.networks == ["recovered"])
-        with HTTPCluster() as cluster:
+        with HTTPCluster(SMALL_LOG) as cluster:
             RecoveredPerformance(cluster, *drivers).play(scenario)
 
     def test_swift(self) -> None:

@@ -14,7 +14,7 @@ LIBRARIES = "Swift", "Python", "asyncio", "Java"
 LOSE_ONE_IN = {"reliable": None, "lossy": 3, "silent": 1}
 
 
-class Scenarios(DriverTest):
+class ScenarioTest(DriverTest):
     def play(self, driver, other, network: str) -> None:
         """Plays the scenarios of a network, up to the first that fails."""
         other.connect(self.cluster)
@@ -33,6 +33,8 @@ class Scenarios(DriverTest):
         if LOSE_ONE_IN[network]:
             self.assertGreater(driver.lost_answers(), 0)
 
+
+class Scenarios(ScenarioTest):
     def play_all(self, name: str, other: str) -> None:
         drivers = self.start(name), self.start(other)
         for network in LOSE_ONE_IN:
@@ -50,6 +52,8 @@ class Scenarios(DriverTest):
     def test_java(self) -> None:
         self.play_all("Java", other="Swift")
 
+
+class ScenariosWithoutFrames(ScenarioTest):
     def test_python_behind_a_proxy_without_frames(self) -> None:
         with http_only():
             self.play(self.start("Python"), self.start("asyncio"), "lossy")
@@ -70,6 +74,8 @@ class Scenarios(DriverTest):
             with self.assertRaisesRegex(Mismatch, f"^{name}: `(put|delete|add) "):
                 self.play(driver, other, "lossy")
 
+
+class Bank(DriverTest):
     def test_three_libraries_move_money_exactly_through_three_leader_kills(self) -> None:
         accounts = [f"bank/{number}" for number in range(9)]
         drivers = [self.start(name) for name in LIBRARIES]

@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 from commands import free_port
-from conductor import SOURCES, Driver, DriverTest, Performance, scenarios
+from conductor import SMALL_LOG, SOURCES, Driver, DriverTest, Performance, scenarios
 from harness import NAME
 from proxy import Proxy, http_only
 from surroundings import WallClock, replace
@@ -75,7 +75,7 @@ class StagedPerformance(Performance):
 
 
 class Stages(DriverTest):
-    options = "--nodes", 1, "--serve-option", f"http-host={NAME}"
+    options = "--nodes", 1, SMALL_LOG, "--serve-option", f"http-host={NAME}"
 
     def play(self, name: str, other: str = "Python", step: str = "") -> None:
         """Plays the staged scenarios that have a line which begins with `step`."""

@@ -93,8 +93,9 @@ public final class LocalCluster {
   }
 
   private void startNodes(int nodes) {
-    // A temporary folder can be in memory, which a node refuses by default.
-    run("cluster", "start", "--nodes", Integer.toString(nodes), "--base-port", "0", "--serve-option", "allow-volatile");
+    // A temporary folder can be in memory, which a node refuses by default. Tests need only a small log.
+    run("cluster", "start", "--nodes", Integer.toString(nodes), "--base-port", "0",
+        "--serve-option=allow-volatile", "--serve-option=segment-bytes=9MiB");
     run("access", "grant", PRINCIPAL, "all-data", "--timeout", "60s");
     token = run("access", "token", "create", PRINCIPAL, "--timeout", "60s");
     Status status = Bytes.of(run("status", "--json", "--timeout", "60s")).decoded(Status.class);
