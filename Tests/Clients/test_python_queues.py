@@ -2,10 +2,12 @@
 
 import asyncio
 import concurrent.futures
+import importlib
 import os
 import signal
 import threading
 import time
+import unittest
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from unittest import mock
@@ -14,10 +16,23 @@ from commands import PATIENCE, eventually
 from harness import refusal
 from python_library import PythonTest, operations, tenon
 
+schedule = importlib.import_module(f"{tenon.__name__}._core.schedule")
+
 
 @dataclass(frozen=True)
 class Mail:
     number: int
+
+
+class Pace(unittest.TestCase):
+    def test_only_quick_handlers_get_jobs_ahead(self) -> None:
+        for seconds, wanted in (0.0001, 65), (0.02, 1):
+            jobs = schedule.Schedule(workers=1, attempts_max=3)
+            for _ in range(100):
+                jobs.take_claim([schedule.Held("job", "id", 1, b"1", leased_at=0)])
+                jobs.end(jobs.start(now=0), is_done=True, now=seconds)
+                jobs.finished.clear()
+            self.assertEqual(jobs.wanted(), wanted)
 
 
 class QueueTest(PythonTest):
@@ -57,6 +72,8 @@ class QueueTest(PythonTest):
 
 class Queues(QueueTest):
     def test_a_single_worker_gets_all_in_order_and_in_batches(self) -> None:
+        # On a busy machine, no handler is quick. `Pace` tests the real times.
+        self.enterContext(mock.patch.multiple(schedule, _HORIZON_SECONDS=PATIENCE, _WAIT_SECONDS_MAX=PATIENCE))
         self.enqueue(300)
         proxy, keys = self.observed()
         running = self.consume(keys=keys)
