@@ -131,7 +131,7 @@ final class Driver {
 
   private static String open(Keyspace keys, Json command) throws Exception {
     if (command.text("op").equals("snapshot")) {
-      Snapshot snapshot = keys.snapshot(range(command));
+      Snapshot snapshot = command.is("hold") ? keys.heldSnapshot(range(command)) : keys.snapshot(range(command));
       serve("open", inner -> read(snapshot, inner));
     } else if (command.text("op").equals("watch")) {
       try (Watch watch = keys.watch(range(command), command.text("after"), true, command.is("withProgress"))) {

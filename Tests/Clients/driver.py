@@ -184,7 +184,7 @@ def run(keys, command, lock=None, watch=None, job=None):
         case "slowScan":
             return scan_slowly(keys, command)
         case "snapshot":
-            snapshot = keys.snapshot(keys_of(command))
+            snapshot = keys.snapshot(keys_of(command), hold="hold" in command)
             serve("open", lambda inner: access(snapshot, inner))
         case "watch":
             with keys.watch(keys_of(command), in_order=True, **options(command)) as opened:

@@ -7,7 +7,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from commands import free_port
+from commands import eventually, free_port
 from conductor import SMALL_LOG, SOURCES, Driver, DriverTest, Performance, scenarios
 from harness import NAME
 from proxy import Proxy, http_only
@@ -100,6 +100,29 @@ class Stages(DriverTest):
 
     def test_java(self) -> None:
         self.play("Java")
+
+    def test_a_held_snapshot_outlasts_the_retention(self) -> None:
+        def put(key: str, value: str) -> None:
+            self.assertEqual(self.ask("PUT", f"/v1/kv/default/{key}", value).status, 200)
+
+        def is_gone() -> bool:
+            for key in *holders, "z":
+                put(key, "new")
+            return "historyGone" in str(plain.ask("get", key="z"))
+
+        # Each key has a tablet of its own. The later snapshot without a hold shows when the retention has passed.
+        holders = {key: self.start(name) for key, name in zip(("a", "bank/4", "card/1"), SOURCES, strict=True)}
+        plain = self.start("Python")
+        for key, driver in *holders.items(), ("z", plain):
+            put(key, "old")
+            driver.connect(self.cluster)
+            self.assertEqual(driver.ask("snapshot", prefix=key, **({} if driver is plain else {"hold": True})), "open")
+            put(key, "new")
+        self.cluster.tenon("keyspace", "alter", "default", "--retention", "500ms")
+        self.addCleanup(self.cluster.tenon, "keyspace", "alter", "default", "--retention", "60s")
+        eventually(is_gone, what="the retention has passed", pause=0.1)
+        for key, driver in holders.items():
+            self.assertEqual(driver.ask("get", key=key), "old", driver.name)
 
     def test_names_behind_a_proxy_without_frames(self) -> None:
         with http_only():

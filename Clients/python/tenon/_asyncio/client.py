@@ -187,9 +187,9 @@ class AsyncKeyspace(AsyncReader):
         """Gives a failed message all its attempts again, unless it is gone. It keeps its ID."""
         await queues.retry(self._calls, queue, job)
 
-    async def snapshot(self, *ranges: Range) -> AsyncSnapshot:
-        """Returns a snapshot with all acknowledged writes to the ranges, by default to all keys."""
-        return AsyncSnapshot(await self._reads.snapshot(ranges))
+    async def snapshot(self, *ranges: Range, hold: bool = False) -> AsyncSnapshot:
+        """Returns a snapshot with all acknowledged writes to the ranges, like `Keyspace.snapshot`."""
+        return AsyncSnapshot(await self._reads.snapshot(ranges, hold))
 
     def watch(
         self, keys: Range = ALL, *, after: str | int | None = None, in_order: bool = False, with_progress: bool = False

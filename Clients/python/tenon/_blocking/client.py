@@ -83,7 +83,7 @@ def _items(scan: Scan) -> Iterator[Item]:
 
 
 class Snapshot(Reader):
-    """Reads that all see one instant. They work for the retention of the keyspace."""
+    """Reads that all see one instant. Without a hold, they work for the retention of the keyspace."""
 
     @property
     def version(self) -> int:
@@ -208,9 +208,12 @@ class Keyspace(Reader):
         """Gives a failed message all its attempts again, unless it is gone. It keeps its ID."""
         finish(queues.retry(self._calls, queue, job))
 
-    def snapshot(self, *ranges: Range) -> Snapshot:
-        """Returns a snapshot with all acknowledged writes to the ranges, by default to all keys."""
-        return Snapshot(finish(self._reads.snapshot(ranges)))
+    def snapshot(self, *ranges: Range, hold: bool = False) -> Snapshot:
+        """Returns a snapshot with all acknowledged writes to the ranges, by default to all keys.
+
+        With `hold`, it stays readable for ten minutes, even if the retention is shorter. This needs the right `scan`.
+        """
+        return Snapshot(finish(self._reads.snapshot(ranges, hold)))
 
     def watch(
         self, keys: Range = ALL, *, after: str | int | None = None, in_order: bool = False, with_progress: bool = False

@@ -77,10 +77,11 @@ class Reads:
         self.require([keys])
         return Scan(self.calls, keys, limit, reverse)
 
-    async def snapshot(self, ranges: Iterable[Range]) -> "Reads":
+    async def snapshot(self, ranges: Iterable[Range], hold: bool) -> "Reads":
         """Returns reads at a version with all acknowledged writes to the ranges, or without ranges to all keys."""
         keys = merged(list(ranges) or [ALL])
-        answer = await self.calls.run({"op": "snapshot", "of": [range_json(each) for each in keys]})
+        operation = {"op": "snapshot", "of": [range_json(each) for each in keys]}
+        answer = await self.calls.run(operation | ({"hold": True} if hold else {}))
         return Reads(dataclasses.replace(self.calls, at=int(answer["version"])), keys)
 
     def require(self, wanted: Iterable[Range]) -> None:

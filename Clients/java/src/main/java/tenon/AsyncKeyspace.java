@@ -129,7 +129,12 @@ public final class AsyncKeyspace extends AsyncReads {
 
   /** See {@link Keyspace#snapshot}. */
   public CompletableFuture<AsyncSnapshot> snapshot(Range... ranges) {
-    return send(() -> blocking.snapshotCall(ranges).map(Snapshot::async));
+    return send(() -> blocking.snapshotCall(ranges, false).map(Snapshot::async));
+  }
+
+  /** See {@link Keyspace#heldSnapshot}. */
+  public CompletableFuture<AsyncSnapshot> heldSnapshot(Range... ranges) {
+    return send(() -> blocking.snapshotCall(ranges, true).map(Snapshot::async));
   }
 
   /** See {@link Keyspace#watch(Range)} and {@link #follow}. */

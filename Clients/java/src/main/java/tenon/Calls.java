@@ -88,8 +88,9 @@ record Calls(Transport transport, String keyspace, long timeout, Long deadline, 
   }
 
   /** Returns the version of a snapshot. */
-  Call<Long> snapshot(List<Range> ranges) {
+  Call<Long> snapshot(List<Range> ranges, boolean holds) {
     Json request = new Json().with("op", "snapshot").with("of", ranges.stream().map(Range::json).toList());
+    request.with("hold", holds ? true : null);
     return call(request, ranges.get(0).from(), false).map(answer -> answer.number("version"));
   }
 
@@ -117,7 +118,8 @@ record Calls(Transport transport, String keyspace, long timeout, Long deadline, 
     Range keys = search.table.keys();
     if (at != null) return search.collect(request -> run(request.with("at", at), keys.from(), false));
     Found<T> first = search.firstPage(request -> run(request, keys.from(), false));
-    return search.isCompleteWith(first) ? first : reading(run(snapshot(List.of(keys))), deadline).find(search);
+    if (search.isCompleteWith(first)) return first;
+    return reading(run(snapshot(List.of(keys), false)), deadline).find(search);
   }
 
   private Call<List<Optional<Item>>> many(List<Bytes> keys) {

@@ -160,11 +160,14 @@ public final class Keyspace extends PagedReads {
   public void retry(MessageQueue<?> queue, FailedJob job) { new QueueCalls(calls, queue).retry(job); }
 
   /** Returns a snapshot with all acknowledged writes to the ranges, by default to all keys. */
-  public Snapshot snapshot(Range... ranges) { return calls.run(snapshotCall(ranges)); }
+  public Snapshot snapshot(Range... ranges) { return calls.run(snapshotCall(ranges, false)); }
 
-  Call<Snapshot> snapshotCall(Range... ranges) {
+  /** Returns a snapshot that stays readable for ten minutes, even if the retention is shorter. Needs the right scan. */
+  public Snapshot heldSnapshot(Range... ranges) { return calls.run(snapshotCall(ranges, true)); }
+
+  Call<Snapshot> snapshotCall(Range[] ranges, boolean holds) {
     List<Range> keys = ranges.length == 0 ? ALL : Range.merged(List.of(ranges));
-    return calls.snapshot(keys).map(version -> new Snapshot(calls.reading(version, null), keys));
+    return calls.snapshot(keys, holds).map(version -> new Snapshot(calls.reading(version, null), keys));
   }
 
   /** Follows the changes of a range from now on. */

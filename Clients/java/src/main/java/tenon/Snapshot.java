@@ -2,7 +2,7 @@ package tenon;
 
 import java.util.List;
 
-/** Reads that all see one instant. They work for the retention of the keyspace. */
+/** Reads that all see one instant. Without a hold, they work for the retention of the keyspace. */
 public final class Snapshot extends PagedReads {
   Snapshot(Calls calls, List<Range> ranges) { super(calls, ranges); }
 
