@@ -33,6 +33,7 @@
 // fault: mergeKeepsOwnOutcome answerIsTrue
 // fault: expiredCountsAsLost answerIsTrue expiries=1
 // fault: earlierStepIgnored answerIsTrue
+// fault: refusedVotesForgotten answerIsTrue
 // fault: deadClientAwaited locksEnd
 // fault: mergedTabletSilent locksEnd
 
@@ -89,6 +90,7 @@ mtype client;
 byte asked, unanswered;
 Outcome votes;
 bit lacksVote, mayHaveRun;
+bit followsVotes;       // Whether an earlier step has asked for votes.
 byte sent[MAPS];        // The tablets at which a copy of each map's request can still arrive.
 
 // With an idempotency key, other clients may send the requests of all maps.
@@ -275,7 +277,7 @@ inline askAll(t) {
 // MARK: The client
 
 inline finish(next) {
-    client = next; asked = 0; unanswered = 0; mayHaveRun = false;
+    client = next; asked = 0; unanswered = 0; mayHaveRun = false; followsVotes = false;
     lacksVote = false; set(votes, 0, 0, 0)
 }
 
@@ -285,8 +287,9 @@ inline nextStep() {
     lacksVote = false; set(votes, 0, 0, 0)
 }
 
-// Whether no copy of the client's present request has run in the tablet.
-#define mayBeRefused(t) (has(unanswered, t) && !has(tablet[t].said[asked], YES))
+// Whether the client's present request may not have run in the tablet. An earlier step's can have.
+#define mayBeRefused(t) (has(unanswered, t) && \
+    (!has(tablet[t].said[asked], YES) || followsVotes && !isSingle(participants[asked])))
 
 // `TransactionRun.take`, and `TransactionRun.ending` for a single tablet.
 inline takeOutcome(t) {
@@ -466,9 +469,17 @@ end:
         reached(notApplied);
         finish(toldNever)
     }
+    // A tablet can also keep its range, for example if its merge is cancelled.
     :: d_step {
-        mayBeRefused(self) && !takesPart(self, asked) ->
-        printf("tablet %d has moved, and has not run the request\n", self);
+        mayBeRefused(self) ->
+        printf("tablet %d seems to have moved, and has not run the request\n", self);
+        when(!mayHaveRun, sent[asked] = sent[asked] & ~only(self));
+        followsVotes = followsVotes || !isSingle(participants[asked]);
+        if
+        :: followsVotes && !isSingle(participants[newestMap]) && !isPlanted(refusedVotesForgotten) ->
+            mayHaveRun = true
+        :: else
+        fi;
         nextStep()
     }
     od

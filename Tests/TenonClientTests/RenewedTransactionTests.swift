@@ -44,18 +44,32 @@ struct RenewedTransactionTests {
         #expect(goesOn && renews)
     }
 
-    @Test func `two refused rounds of votes may together have committed`() throws {
+    /// Returns for each of two refused rounds of votes whether the outcome is then unknown.
+    private func doubtsAfterRefusals() throws -> [Bool] {
         let refusal = TransactionAttempt.Failure(
             hasMoved: true, isRefusal: false, mayHaveRun: false)
         let tablets = try #require(TabletMap(of: .default, in: Stage.directory()))
         var attempt = TransactionAttempt(transfer, age: .zero, mayBeRepeated: false)
-        let areUnknown = (0..<2).map { _ in
+        return (0..<2).map { _ in
             _ = attempt.nextStep(among: tablets)
             _ = attempt.resume(after: refusal)
             return attempt.isOutcomeUnknown(after: refusal)
         }
-        #expect(areUnknown == [false, true])
     }
+
+    @Test func `two refused rounds of votes may together have committed`() throws {
+        #expect(try doubtsAfterRefusals() == [false, true])
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `a client that forgets a refused round of votes is found`() async {
+            await #expect(processExitsWith: .success) {
+                unsafe plantedFault = .refusedVotesForgotten
+                let doubts = try RenewedTransactionTests().doubtsAfterRefusals()
+                precondition(doubts == [false, false], "the fault has no effect: \(doubts)")
+            }
+        }
+    #endif
 
     @Test func `a prepare whose answer was lost proves nothing`() throws {
         #expect(try error(after: .sessionExpired, losesAnswer: true) == nil)

@@ -32,7 +32,7 @@
                 .mergeEndsHistory, .sourceRemovedEarly, .digestPredatesMerge:
                 true
             case .batchSkipsRules, .batchSharesOutcome, .batchHidesRangeDeletion: true
-            case .plainPutIgnoresLocks: true
+            case .plainPutIgnoresLocks, .refusedVotesForgotten: true
             case .sharedRoundIgnoresTerm, .formerLeaderStaysShared, .absentFollowerStaysShared: true
             case .timersIgnoreLoad, .sharedPromiseBackdated: true
             case .renewalAwaited, .spoolSkipsChunk, .returningNodeLeads: true

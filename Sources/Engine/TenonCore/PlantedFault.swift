@@ -608,6 +608,8 @@ package enum PlantedFault: Sendable {
     case silentWriteCountsAsUnsent
     /// A client forgets its lost attempts when a write's tablet has changed (Rule S3).
     case rerouteForgetsAttempts
+    /// A client takes two refused rounds of votes as the proof that a vote is missing (Rule S3).
+    case refusedVotesForgotten
     /// A node saves only the first boot that it sees of a peer (Rule I2).
     case newBootNotSaved
     /// A node that restarts forgets the other nodes' memories that have exposed a peer (Rule I2).

@@ -78,7 +78,7 @@ package struct TransactionAttempt: Sendable {
                 transaction, age: age, holder: tablets.holder, parts: tablets.parts)
             // A tablet that refuses this step may have voted in an earlier one, and the tablet that
             // refused then may vote now. So no refusal shows any longer that a vote is missing.
-            if !asked.isEmpty { mayHaveRun = true }
+            if !asked.isEmpty, !isPlanted(.refusedVotesForgotten) { mayHaveRun = true }
             asked = run.prepares[0].prepare.participants
             return .vote(run)
         } catch {
