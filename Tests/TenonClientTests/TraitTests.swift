@@ -132,8 +132,15 @@
                 let spans = tracer.finishedSpans
                 try #require(spans.map(\.operationName) == ["tenon put", "tenon get", "payment"])
                 #expect(spans[0].parentSpanID == spans[2].spanID && spans[0].kind == .client)
-                #expect(
-                    spans[0].attributes == ["db.system.name": "tenon", "db.operation.name": "put"])
+                let texts = [
+                    "db.system.name": "tenon", "db.operation.name": "put",
+                    "db.namespace": "default", "server.address": "127.0.0.1",
+                ]
+                for (name, text) in texts {
+                    #expect(spans[0].attributes.get(name) == .string(text))
+                }
+                #expect(spans[0].attributes.get("server.port") != nil)
+                #expect(spans[0].attributes.count == 5)
                 #expect(spans[0].status == nil)
             }
         }
@@ -154,7 +161,7 @@
                 try #require(tracer.finishedSpans.count == 1 && tracer.activeSpans.isEmpty)
                 let span = tracer.finishedSpans[0]
                 #expect(span.attributes.get("error.type") == .string("denied"))
-                #expect(span.attributes.get("tenon.outcome") != nil && span.attributes.count == 4)
+                #expect(span.attributes.get("tenon.outcome") != nil && span.attributes.count == 7)
                 #expect(span.status == SpanStatus(code: .error) && span.errors.isEmpty)
             }
         }

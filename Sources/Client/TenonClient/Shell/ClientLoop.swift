@@ -28,6 +28,7 @@ final class ClientLoop: @unchecked Sendable {
     private let inbox: Inbox
     private let publishedClock = Locked(ClusterClock())
     private let connectTimeout: TimeSpan
+    private let firstEndpoint: Endpoint?
 
     private var dispatch: Dispatch
     private var tasks = WaitingTasks()
@@ -60,6 +61,7 @@ final class ClientLoop: @unchecked Sendable {
         certificates: ClientCertificates?, eventLoop: any EventLoop
     ) throws(TenonError) {
         self.eventLoop = eventLoop
+        firstEndpoint = endpoints.first
         executor = LoopExecutor(eventLoop)
         surroundings = Surroundings(configuration.world, executor: executor)
         nextReload = surroundings.now + CertificateFolder.checkInterval
@@ -111,7 +113,7 @@ final class ClientLoop: @unchecked Sendable {
     @inline(__always)
     func perform(_ call: @autoclosure () -> Call) async -> CallResult {
         #if Tracing
-            var span = CallSpan()
+            var span = CallSpan(to: firstEndpoint, in: published)
         #endif
         let token = inbox.nextToken()
         let result: CallResult = await withTaskCancellationHandler {
@@ -144,7 +146,7 @@ final class ClientLoop: @unchecked Sendable {
         -> VoteCollector.End
     {
         #if Tracing
-            var span = CallSpan()
+            var span = CallSpan(to: firstEndpoint, in: published)
         #endif
         let token = inbox.nextToken()
         let end: VoteCollector.End = await withTaskCancellationHandler {

@@ -6,10 +6,19 @@
 
     /// The span of a call and all its attempts, for the program's tracer.
     ///
-    /// A span gets only names from fixed lists. Even the message of an error could show data.
+    /// A span gets only the names of the keyspace and the cluster, and names from fixed lists.
+    /// Even the message of an error could show data.
     struct CallSpan {
         /// Nil before the first call, and in a program without a tracer.
         private var span: (any Tracing.Span)?
+        private let endpoint: Endpoint?
+        private let published: PublishedDirectory
+
+        /// - Parameter endpoint: the first endpoint of the client, which stands for the cluster.
+        init(to endpoint: Endpoint?, in published: PublishedDirectory) {
+            self.endpoint = endpoint
+            self.published = published
+        }
 
         /// Adds a call to the span, and returns it. The first call starts and names the span.
         mutating func add(_ call: Call) -> Call {
@@ -20,6 +29,9 @@
             started.updateAttributes { attributes in
                 attributes["db.system.name"] = "tenon"
                 attributes["db.operation.name"] = "\(call.kind)"
+                attributes["db.namespace"] = call.keyspace(in: published.directory)
+                attributes["server.address"] = endpoint?.host
+                attributes["server.port"] = endpoint?.port
             }
             span = started
             return call

@@ -185,3 +185,16 @@ struct PendingCall {
         if !carriers.isEmpty { carriers = [] }
     }
 }
+
+extension Call {
+    /// Returns the name of the call's keyspace; nil for a call to a node, or to an unknown tablet.
+    package func keyspace(in directory: Directory?) -> String? {
+        switch route {
+        case .key(let keyspace, _): keyspace
+        case .tablet(let id), .part(let id, _):
+            directory?.tablets.first { $0.id == id }.flatMap { directory?.keyspace($0.keyspace) }?
+                .name
+        case .node, .anywhere: nil
+        }
+    }
+}
