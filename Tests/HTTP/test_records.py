@@ -19,7 +19,9 @@ from document import DOCUMENT, JSON, closed
 
 COMPONENTS = closed(DOCUMENT)["components"]
 HOUR_MS = 3_600_000
-STATUSES = {"denied": 403, "tooLarge": 413, "invalid": 422, "keyReused": 422, "malformedValue": 422, "notUnique": 422}
+STATUSES = {"denied": 403, "tooLarge": 413, "unavailable": 503} | dict.fromkeys(
+    ["invalid", "keyReused", "malformedValue", "notUnique"], 422
+)
 IBAN = {"name": "iban", "fields": ["iban"], "unique": True}
 OWNER = {"name": "owner", "fields": ["owner"]}
 
@@ -292,6 +294,16 @@ class Tables(Requests):
             self.refused("invalid", "changeRecords", table=table, changes=[put(id=1, terms={"v": wrong})])
             self.refused("invalid", "find", table=table, index="v", to=wrong)
 
+    def test_a_text_that_only_resembles_a_date_or_a_uuid_is_refused(self) -> None:
+        for kind, text in [
+            ("date", "2030-02-31T08:15:00Z"),
+            ("date", "2030-01-31T25:15:00Z"),
+            ("date", "2030-01-31T08:15:00Z or later"),
+            ("uuid", "123e4567-e89b-12d3-a456-4266141740-1"),
+        ]:
+            table = self.table({"name": "v", "fields": [{"path": ["v"], "type": kind}]})
+            self.refused("invalid", "changeRecords", table=table, changes=[put(id=1, v=text)])
+
     def test_an_id_has_the_type_of_its_field(self) -> None:
         table, id = self.table(id={"path": ["id"], "type": "uuid"}), uuid7()
         self.change(table, put(id=id))
@@ -414,6 +426,14 @@ class Tables(Requests):
         expected = [3, 6, 8, 1, 4, 7, 0, 2, 5]
         self.assertEqual(self.pages(table, "owner", {"limit": 4}), expected)
         self.assertEqual(self.pages(table, "owner", {"limit": 4, "reverse": True}), expected[::-1])
+
+    def test_a_search_spans_more_tablets_than_a_transaction(self) -> None:
+        self.keyspace, table = "wide", self.table(OWNER)
+        self.cluster.tenon("keyspace", "create", self.keyspace)
+        self.change(table, *(put(id=id, owner="ann") for id in range(34)))
+        for id in range(1, 34):
+            self.cluster.tenon("tablet", "split", self.keyspace, "--base64", "--at", key64(self.name, 0, id))
+        self.assertEqual(self.find(table, "owner", "ann"), list(range(34)))
 
 
 class Queues(Requests):
@@ -580,6 +600,21 @@ class Bounds(Requests):
             self.op("put", key64=key64(self.name, 2), value=json.dumps({"indexes": [], "nextNumber": number}))
             self.refused("malformedValue", "dropIndex", table=self.table(), index="owner")
             self.refused("malformedValue", "buildIndexes", table=self.table(OWNER))
+
+    def test_a_long_name_above_many_values_is_compared_in_time(self) -> None:
+        self.change(self.table(), put(**{"id": 1, "n" * (2 << 20): [0] * 200_000}))
+        self.refused("invalid", "changeRecords", table=self.table(), changes=[put(id=1) | {"known": None}])
+
+    def test_a_search_through_many_entries_of_a_large_record_ends_at_its_timeout(self) -> None:
+        table = self.table(OWNER)
+        self.change(table, put(id=1, owner="ann", numbers=[0] * 200_000))
+        steps = [
+            {"op": "put", "key64": key64(self.name, 1, 0, "bob", str(number)), "value64": key64(1)}
+            for number in range(900)
+        ]
+        self.assertTrue(self.txn(*steps))
+        search = {"op": "find", "table": table, "index": "owner", "is": "bob", "timeoutMs": 100}
+        self.assertEqual(self.exchange(search)["error"], "unavailable")
 
     def test_changes_that_no_transaction_could_hold_are_refused(self) -> None:
         large = "x" * (3 << 20)

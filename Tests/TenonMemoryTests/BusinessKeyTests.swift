@@ -62,6 +62,10 @@ import Testing
             #""123e4567-e89b-12d3-a456-426614174000""#, #""123E4567-E89B-12D3-A456-426614174000""#,
             true
         ),
+        (
+            #""123e4567-e89b-12d3-a456-4266141740-1""#, #""123e4567-e89b-12d3-a456-4266141740ff""#,
+            false
+        ),
         ("[1,2]", "[2,1]", false), ("[null]", "[]", false), ("1", #""1""#, false),
         ("10", "1", false), ("-1.5", "1.5", false), ("0.1", "0.01", false),
         (#""abc""#, #""ABC""#, false), ("1e99999999999", "1e99999999998", false),
@@ -75,10 +79,11 @@ import Testing
 
     @Test func `the stored form of a receipt never changes`() {
         let request = BusinessRequest(#"{"b":100.50,"a":[1e2,null],"c":null}"#, under: "k")
+        let start = #"{"canonical":"U+DYJwYoaMPnORRg6PAZmes98nHdLNdqQ/stE0L+bXs=","#
         #expect(
-            request.receipt(declinedBy: "alice").text
-                == #"{"canonical":"U+DYJwYoaMPnORRg6PAZmes98nHdLNdqQ/stE0L+bXs=","#
-                + #""request":"RDL3WCkJsJRJPWDackwSi7UsoP8/h2A0FPM/oIr2yh4=","declined":"YWxpY2U="}"#
-        )
+            request.receipt(result: "7").text
+                == start + #""request":"RDL3WCkJsJRJPWDackwSi7UsoP8/h2A0FPM/oIr2yh4=","result":7}"#)
+        // A library without declines would take a receipt with this request's digest for a success.
+        #expect(request.receipt(declinedBy: "alice").text == start + #""declined":"YWxpY2U="}"#)
     }
 }

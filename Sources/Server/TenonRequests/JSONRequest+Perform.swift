@@ -32,8 +32,9 @@ extension JSONRequest {
             AnswerJSON.deletedRange(
                 try await keys.deleteRange(from: from, to: to, timeout: timeout))
         case .scan, .page: AnswerJSON.listed(try await rows(on: keys))
-        case .snapshot(let ranges):
-            AnswerJSON.snapshot(try await keys.snapshotVersion(of: ranges, timeout: timeout))
+        case .snapshot(let ranges, let holds):
+            AnswerJSON.snapshot(
+                try await keys.snapshotVersion(of: ranges, holds: holds, timeout: timeout))
         case .transaction(let transaction, explains: true, _):
             AnswerJSON.explained(
                 try await keys.run(transaction, timeout: timeout), of: transaction,

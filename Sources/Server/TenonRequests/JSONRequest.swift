@@ -18,7 +18,7 @@ package struct JSONRequest: Sendable {
         case deleteRange(from: Bytes, to: Bytes?)
         case scan(ScanRange, limit: Int, at: Version?, page: ScanToken?, Staleness)
         case page(ScanRange, limit: Int, at: Version?, after: PageCursor?)
-        case snapshot([KeyInterval])
+        case snapshot([KeyInterval], holds: Bool)
         /// If the transaction `explains`, its answer names the cause of a failure.
         case transaction(Transaction, explains: Bool, spelt: Transaction)
         case receipt(BusinessRequest)
@@ -129,9 +129,9 @@ extension JSONRequest {
                 limit: try json.count("limit", 1...Limits.scanItemsMax) ?? 1_000,
                 at: try json.version("at"), after: try json.continuation { PageCursor($0) })
         case "snapshot":
-            try accept(["of"])
+            try accept(["of", "hold"])
             let ranges = try json.ranges("of")
-            return .snapshot(ranges.isEmpty ? [.everything] : ranges)
+            return .snapshot(ranges.isEmpty ? [.everything] : ranges, holds: try json.flag("hold"))
         case "txn":
             try accept(["if", "scanned", "then", "else", "explain"])
             return try json.transaction()

@@ -89,7 +89,7 @@ package struct TableRequest: Sendable {
                 return []
             }
         case .find(let search, let version, nil):
-            return try await keys.reading(at: version, timeout: timeout) {
+            return try await keys.reading(table.keys, at: version, timeout: timeout) {
                 try await find(search, in: $0)
             }
         case .find(let search, let version, let open?):

@@ -15,6 +15,17 @@ extension Date {
         try style.format(rounded).encode(to: encoder)
     }
 
+    /// Whether a text of RFC 3339 names an existing time, and ends with its zone. The parser alone
+    /// would take the 31st of February for a day in March.
+    static func isExact(_ text: String) -> Bool {
+        guard let time = text.firstIndex(of: "T") else { return false }
+        let rest = text[time...].drop { !".Z+-".contains($0) }
+        let local = String(text[..<rest.startIndex]) + "Z"
+        let zone = rest.drop { $0 == "." || $0.isNumber }
+        return (try? Date(local, strategy: .iso8601))?.formatted(.iso8601) == local
+            && (zone == "Z" || zone.count == 6 && zone.dropLast(2).last == ":")
+    }
+
     /// Reads a date as text, or as Foundation's seconds since 2001.
     static let decodingBothForms = JSONDecoder.DateDecodingStrategy.custom { decoder in
         guard let text = try? String(from: decoder) else { return try Date(from: decoder) }

@@ -32,12 +32,17 @@ extension Keyspace {
         of range: ScanRange = ScanRange(), timeout: Duration? = nil
     ) async throws -> Version {
         try Keyspace.check(from: range.from, to: range.to)
-        return try await holdNewest(of: range, endOfCall(after: timeout))
+        return try await holdNewest(of: [range.keys], endOfCall(after: timeout))
     }
 
-    func holdNewest(of range: ScanRange, _ deadline: Instant) async throws(TenonError) -> Version {
-        let newest = try await newestVersion(in: [range.keys], deadline)
-        try await askAllTablets(range.hold(at: newest), deadline)
+    func holdNewest(of ranges: [KeyInterval], _ deadline: Instant) async throws(TenonError)
+        -> Version
+    {
+        let newest = try await newestVersion(in: ranges, deadline)
+        for range in ranges {
+            let keys = ScanRange(from: range.lower, to: range.upper)
+            try await askAllTablets(keys.hold(at: newest), deadline)
+        }
         return newest
     }
 

@@ -60,7 +60,8 @@ extension Keyspace {
             return try await read(scan, after: nil, in: lineage, at: instant, deadline)
         }
         guard finder.canSearch else {
-            let version = scan.staleness == .none ? try await holdNewest(of: range, deadline) : nil
+            let version =
+                scan.staleness == .none ? try await holdNewest(of: [range.keys], deadline) : nil
             let instant = version.map { ScanToken.Instant(cut: Cut(at: $0)) }
             return try await read(scan, after: nil, in: lineage, at: instant, deadline)
         }

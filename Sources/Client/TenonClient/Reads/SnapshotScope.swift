@@ -60,10 +60,15 @@ extension Keyspace {
     }
 
     /// Returns the version of a snapshot of the ranges.
-    package func snapshotVersion(of ranges: [KeyInterval], timeout: Duration?)
+    ///
+    /// - Parameter holds: whether the tablets keep the version as for ``holdNewestVersion(of:timeout:)``.
+    package func snapshotVersion(of ranges: [KeyInterval], holds: Bool = false, timeout: Duration?)
         async throws(TenonError) -> Version
     {
         let ranges = try Keyspace.normalList(of: ranges)
-        return try await newestVersion(in: ranges, endOfCall(after: timeout))
+        let deadline = endOfCall(after: timeout)
+        return holds
+            ? try await holdNewest(of: ranges, deadline)
+            : try await newestVersion(in: ranges, deadline)
     }
 }

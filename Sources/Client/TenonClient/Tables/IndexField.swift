@@ -49,7 +49,9 @@ public struct IndexField: Hashable, Sendable, Codable, ExpressibleByStringLitera
         case (nil, .number(let digits)): Int128(digits).map { .integer($0) } ?? decoded(Int64.self)
         case (nil, _): nil
         case (.double, _): decoded(Double.self)
-        case (.uuid, _): decoded(UUID.self)
+        case (.uuid, .string(let text)): UUID(exactly: text)?.keyPart
+        case (.uuid, _): nil
+        case (.date, .string(let text)): Date.isExact(text) ? decoded(Date.self) : nil
         case (.date, _): decoded(Date.self)
         }
     }

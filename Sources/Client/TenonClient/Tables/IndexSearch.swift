@@ -61,16 +61,17 @@ package struct IndexSearch: Sendable {
 
     /// Reads the first `limit` records; all for nil.
     package func run(limit: Int?, in scope: some ReadScope) async throws -> [Match] {
+        var pace = (scope as? TransactionScope).map(TablePace.init)
         if isSingle, limit != 0 {
             let entry = try await scope.get(range.from).map { Item(key: range.from, value: $0) }
-            return try await matches(of: entry.map { [$0] } ?? [], in: scope)
+            return try await matches(of: entry.map { [$0] } ?? [], in: scope, &pace)
         }
         var rest = self
         var found: [Match] = []
         while found.count != limit, rest.range.to.map({ rest.range.from < $0 }) ?? true {
             let wanted = limit.map { $0 - found.count }
             let entries = try await scope.scan(rest.range, limit: wanted)
-            found += try await matches(of: entries, in: scope)
+            found += try await matches(of: entries, in: scope, &pace)
             guard entries.count == wanted, let last = entries.last else { break }
             rest.order(isReversed: range.isReversed, after: last.key)
         }
@@ -78,11 +79,15 @@ package struct IndexSearch: Sendable {
     }
 
     /// Reads the records of entries. Skips an entry whose record was changed outside of the table.
-    private func matches(of entries: [Item], in scope: some ReadScope) async throws -> [Match] {
+    private func matches(of entries: [Item], in scope: some ReadScope, _ pace: inout TablePace?)
+        async throws -> [Match]
+    {
+        try await pace?.breathe()
         let keys = entries.map { table.key(referencedBy: $0.value.bytes) }
         var matches: [Match] = []
         for (place, stored) in try await scope.getMany(keys).enumerated() {
             guard let stored else { continue }
+            try await pace?.breathe()
             let (entry, key) = (entries[place].key, keys[place])
             if try IndexedRecord(stored.bytes, at: key, in: table).entry(in: index) == entry {
                 matches.append((entry, Item(key: key, value: stored)))

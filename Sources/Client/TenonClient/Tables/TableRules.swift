@@ -1,4 +1,4 @@
-internal import TenonCore
+package import TenonCore
 package import TenonText
 
 /// A table as one program declares it, with the layout of its keys. Records are JSON here, so
@@ -87,6 +87,9 @@ package struct TableRules: Sendable {
     /// The prefix of all records.
     package var records: TupleKey { Self.records(ofTable: name) }
     /// The key of the ``TableSchema``.
+    /// The keys of the records, the entries and the schema.
+    package var keys: KeyInterval { TupleKey(name).prefixRange.keys }
+
     var schemaKey: Bytes { TupleKey(name, Section.schema).tenonBytes }
 
     /// Returns the prefix of all records of a table.

@@ -60,7 +60,7 @@ extension TransactionScope {
         let keys = changes.map { table.key(of: $0.id).tenonBytes }
         let stored = try await getMany([table.schemaKey] + keys)
         let first = stored[0] == nil ? try await schema(of: table) : TableSchema()
-        var pace = ChangePace(in: self)
+        var pace = TablePace(in: self)
         if changes.count > 1 {
             // Otherwise, each record would read its unique entries in a round of its own.
             let unique = try await schema(of: table).indexes.filter(\.isUnique)
@@ -136,6 +136,7 @@ extension TableRules {
         _ = try view.values(
             of: changes.filter(\.0.isUnique).flatMap { [$1, $2].compactMap(\.self) })
         var writes: [TransactionStep] = []
+        var owners: [Bytes: IndexedRecord] = [:]
         for (index, before, after) in changes {
             // Until an index is built, two records can have the value of one unique entry.
             func isForeign(_ key: Bytes) -> Bool {
@@ -143,7 +144,7 @@ extension TableRules {
             }
             if let before, !isForeign(before) { writes.append(.delete(before)) }
             guard let after else { continue }
-            guard try !isForeign(after) || isOutdated(after, in: index, view) else {
+            guard try !isForeign(after) || isOutdated(after, in: index, view, &owners) else {
                 throw error(.notUnique, "another record has this \"\(index.name)\"").naming(after)
             }
             writes.append(.put(after, reference))
@@ -152,12 +153,17 @@ extension TableRules {
     }
 
     /// Whether the record of an entry was changed or deleted outside of the table.
-    private func isOutdated(_ entry: Bytes, in index: TableSchema.Index, _ view: TransactionView)
-        throws -> Bool
-    {
+    ///
+    /// - Parameter owners: the records that are parsed already, by their keys.
+    private func isOutdated(
+        _ entry: Bytes, in index: TableSchema.Index, _ view: TransactionView,
+        _ owners: inout [Bytes: IndexedRecord]
+    ) throws -> Bool {
         guard let key = view.value(of: entry).map({ key(referencedBy: $0.bytes) }),
             let stored = try view.values(of: [key])[0]
         else { return true }
-        return try IndexedRecord(stored.bytes, at: key, in: self).hasLeft(entry, in: index)
+        let owner = owners[key] ?? IndexedRecord(stored.bytes, at: key, in: self)
+        owners[key] = owner
+        return try owner.hasLeft(entry, in: index)
     }
 }

@@ -89,22 +89,10 @@ extension TableRules {
 extension JSON {
     /// Whether `other` has fewer values at some path. The order of items does not count.
     fileprivate func hasFields(missingIn other: JSON) -> Bool {
-        var surplus: [[String]: Int] = [:]
-        count(1, at: [], in: &surplus)
-        other.count(-1, at: [], in: &surplus)
-        return surplus.values.contains { $0 > 0 }
-    }
-
-    private func count(_ weight: Int, at path: [String], in counts: inout [[String]: Int]) {
-        guard self != .null else { return }
-        counts[path, default: 0] += weight
-        switch self {
-        case .array(let items):
-            for item in items { item.count(weight, at: path + [""], in: &counts) }
-        case .object(let members):
-            for each in members { each.value.count(weight, at: path + [each.name], in: &counts) }
-        default: break
-        }
+        var paths = PathCounts()
+        paths.count(self, weight: 1)
+        paths.count(other, weight: -1)
+        return paths.hasSurplus
     }
 
     /// The value with sorted items, because each encoding of a `Set` has another order.
@@ -115,5 +103,43 @@ extension JSON {
         case .object(let members): .object(members.map { Member($0.name, $0.value.unordered) })
         default: self
         }
+    }
+}
+
+/// Counts values by their paths. A path has a number, so that no name is hashed for each value
+/// below it.
+private struct PathCounts {
+    private struct Step: Hashable {
+        let parent: Int
+        /// Nil for the items of a list.
+        let name: String?
+    }
+
+    private var numbers: [Step: Int] = [:]
+    private var counts = [0]
+
+    var hasSurplus: Bool { counts.contains { $0 > 0 } }
+
+    mutating func count(_ json: JSON, weight: Int, at path: Int = 0) {
+        guard json != .null else { return }
+        counts[path] += weight
+        switch json {
+        case .array(let items):
+            let inner = number(of: Step(parent: path, name: nil))
+            for item in items { count(item, weight: weight, at: inner) }
+        case .object(let members):
+            for member in members {
+                let inner = number(of: Step(parent: path, name: member.name))
+                count(member.value, weight: weight, at: inner)
+            }
+        default: break
+        }
+    }
+
+    private mutating func number(of step: Step) -> Int {
+        if let known = numbers[step] { return known }
+        numbers[step] = counts.count
+        counts.append(0)
+        return counts.count - 1
     }
 }

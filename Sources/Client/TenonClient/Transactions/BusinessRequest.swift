@@ -6,14 +6,14 @@ internal import TenonText
 /// A request under a business key. It writes and reads the key's value, the *receipt*:
 ///
 ///     {"request": DIGEST, "canonical": DIGEST, "result": JSON}
-///     {"request": DIGEST, "canonical": DIGEST, "declined": KEY}
+///     {"canonical": DIGEST, "declined": KEY}
 ///
 /// `request` is the SHA-256 of the request's bytes, and `canonical` that of its canonical form,
 /// unless both are equal. All three texts are base64. A program that knows no declines finds no
-/// result, so it never takes a decline for a success.
+/// `request` in one, so it never takes a decline for a success.
 package struct BusinessRequest: Sendable {
     private struct Head: Decodable {
-        let request: String
+        let request: String?
         let canonical: String?
         let declined: String?
     }
@@ -35,23 +35,22 @@ package struct BusinessRequest: Sendable {
     }
 
     /// Returns the receipt of a success.
-    package func receipt(result json: Bytes) -> Bytes { receipt("result", json.array) }
+    package func receipt(result json: Bytes) -> Bytes {
+        let canonical = canonicalDigest == digest ? "" : #""canonical":"\#(canonicalDigest)","#
+        let start = #"{\#(canonical)"request":"\#(digest)","result":"#
+        return Bytes(Array(start.utf8) + json.array + [UInt8(ascii: "}")])
+    }
 
     /// Returns the receipt of a request that the bound of a key has stopped.
     package func receipt(declinedBy failedKey: Bytes) -> Bytes {
-        receipt("declined", JSON.string(Base64.encode(failedKey)).bytes)
-    }
-
-    private func receipt(_ name: String, _ json: [UInt8]) -> Bytes {
-        let canonical = canonicalDigest == digest ? "" : #""canonical":"\#(canonicalDigest)","#
-        let start = #"{\#(canonical)"request":"\#(digest)","\#(name)":"#
-        return Bytes(Array(start.utf8) + json + [UInt8(ascii: "}")])
+        Bytes(#"{"canonical":"\#(canonicalDigest)","declined":"\#(Base64.encode(failedKey))"}"#)
     }
 
     /// Checks that a receipt belongs to this request. Returns the failed key of a decline, and nil
     /// for a success.
     package func decline(in receipt: Bytes) throws(TenonError) -> Bytes? {
-        guard let head = try? receipt.decoded(as: Head.self) else { throw noReceipt }
+        guard let head = try? receipt.decoded(as: Head.self), head.request ?? head.declined != nil
+        else { throw noReceipt }
         guard head.request == digest || head.canonical ?? head.request == canonicalDigest else {
             throw TenonError(.keyReused, .notApplied, "another request has run under this key")
                 .naming(key)
@@ -93,7 +92,7 @@ extension JSON {
     }
 
     private static func canonical(text: String) -> String {
-        text.utf8.count == 36 ? UUID(uuidString: text)?.uuidString ?? text : text
+        UUID(exactly: text)?.uuidString ?? text
     }
 
     /// Returns the digits without needless zeros. Only a whole number of up to 40 digits has no

@@ -42,12 +42,23 @@ extension Keyspace {
         return (result, further)
     }
 
-    /// Runs reads at a version, or else as a transaction.
+    /// Runs reads of a range at one instant: at a version, or else as a transaction. If their keys
+    /// lie in too many tablets for a transaction, they read a snapshot of the whole range.
     package func reading<Value>(
-        at version: Version?, timeout: Duration?, _ body: (TransactionScope) async throws -> Value
+        _ range: KeyInterval, at version: Version?, timeout: Duration?,
+        _ body: (TransactionScope) async throws -> Value
     ) async throws -> Value {
-        guard let version else { return try await transaction(timeout: timeout, body) }
         let deadline = endOfCall(after: timeout)
-        return try await body(TransactionScope(self, at: version, confirmsAllReads: true, deadline))
+        func read(at version: Version) async throws -> Value {
+            try await body(TransactionScope(self, at: version, confirmsAllReads: true, deadline))
+        }
+        if let version { return try await read(at: version) }
+        do {
+            return try await transaction(timeout: timeout, body)
+        } catch let error as TenonError where error.kind == .invalid {
+            let parts = CutSearch.Part.parts(of: [range], in: try await tablets(deadline))
+            guard parts.count > Limits.transactionTabletsMax else { throw error }
+            return try await read(at: try await newestVersion(in: [range], deadline))
+        }
     }
 }

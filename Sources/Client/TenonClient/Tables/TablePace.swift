@@ -1,8 +1,8 @@
 internal import TenonCore
 internal import TenonDispatch
 
-/// Bounds the memory and the time of a batch of changes, which can run on a node's HTTP thread.
-struct ChangePace {
+/// Bounds the memory and the time of changes and searches, which can run on a node's HTTP thread.
+struct TablePace {
     /// The longest work without a pause for the other users of the thread.
     private static let workMax = TimeSpan.milliseconds(10)
 
