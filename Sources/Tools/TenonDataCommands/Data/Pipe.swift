@@ -37,9 +37,10 @@ struct Pipe: AsyncParsableCommand {
             // No read of the input can be cancelled, so a watch ends the command through `ending`.
             let (end, ending) = AsyncThrowingStream.makeStream(of: Void.self)
             let watches = PipeWatches(client, output) { ending.finish(throwing: $0) }
-            Task {
+            // On one thread, the requests that follow a group of answers also leave together.
+            Task(executorPreference: client.taskExecutor) {
                 do {
-                    try await answerAll(client, output, watches)
+                    try await answerAll(client, output, watches) { ending.finish(throwing: $0) }
                     await watches.waitForAll()
                     try await output.flush()
                     ending.finish()
@@ -51,39 +52,40 @@ struct Pipe: AsyncParsableCommand {
         }
     }
 
-    private func answerAll(_ client: TenonClient, _ output: OutputStream, _ watches: PipeWatches)
-        async throws
-    {
+    /// - Parameter outputFailed: must end the command.
+    private func answerAll(
+        _ client: TenonClient, _ output: OutputStream, _ watches: PipeWatches,
+        outputFailed: @escaping @Sendable (any Error) -> Void
+    ) async throws {
         var lines = try InputLines(path: "-")
-        try await withThrowingTaskGroup(of: Void.self) { group in
-            var running = 0
-            while let (id, request) = try await nextRequest(in: &lines) {
-                // A request with `"wait":true` starts when no other request is running.
-                while running >= (request.isToWait ? 1 : inFlight) {
-                    try await group.next()
-                    running -= 1
-                }
-                running += 1
-                switch request {
-                case .call(let call):
-                    group.addTask(executorPreference: client.taskExecutor) {
-                        try await output.write(call.answer(client), id: id)
-                    }
-                case .watch(let watch, let name):
-                    let start = watches.start(watch, id: name)
-                    group.addTask { _ = await start.value }
-                case .unwatch(let unwatch):
-                    let watch = watches.cancel(unwatch.watch)
-                    group.addTask {
-                        await watch?.value
-                        try await output.write(["ok": true, "found": .bool(watch != nil)], id: id)
-                    }
-                case .refused(let error):
-                    group.addTask { try await output.write(AnswerJSON.failure(error), id: id) }
+        let workers = PipeWorkers(on: client.taskExecutor)
+        func start(_ id: JSON?, answer: @escaping @Sendable () async -> JSON) {
+            workers.start {
+                do {
+                    try await output.write(answer(), id: id)
+                } catch {
+                    outputFailed(error)
                 }
             }
-            try await group.waitForAll()
         }
+        while let (id, request) = try await nextRequest(in: &lines) {
+            // A request with `"wait":true` starts when no other request is running.
+            await workers.waitForFewer(than: request.isToWait ? 1 : inFlight)
+            switch request {
+            case .call(let call): start(id) { await call.answer(client) }
+            case .watch(let watch, let name):
+                let opening = watches.start(watch, id: name)
+                workers.start { _ = await opening.value }
+            case .unwatch(let unwatch):
+                let watch = watches.cancel(unwatch.watch)
+                start(id) {
+                    await watch?.value
+                    return ["ok": true, "found": .bool(watch != nil)]
+                }
+            case .refused(let error): start(id) { AnswerJSON.failure(error) }
+            }
+        }
+        await workers.finish()
     }
 
     /// Returns the request in the next line; nil at the end of the input.
