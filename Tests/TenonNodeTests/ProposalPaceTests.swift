@@ -1,5 +1,6 @@
 import TenonCore
 import TenonKV
+import TenonNodeLoop
 import TenonRaft
 import TenonSimulator
 import TenonWire
@@ -167,6 +168,17 @@ import Testing
         #expect(rest > .milliseconds(20) && rest < .milliseconds(30))
         #expect(try waitOfPut(after: 12, milliCores: 4_000) < .milliseconds(1))
         #expect(try waitOfPut(after: 2, milliCores: 100) < .milliseconds(1))
+    }
+
+    @Test func `a busy moment makes a node full, and only a calm second ends that`() throws {
+        let node = try #require(cluster.host(payerNode).node)
+        node.observe(busyPercent: 70)
+        #expect(!node.loop.isFull)
+        node.observeSurge()
+        node.observe(busyPercent: 70)
+        #expect(node.loop.isFull)
+        node.observe(busyPercent: 64)
+        #expect(!node.loop.isFull)
     }
 
     @Test func `the puts of a full node wait up to 50 ms for a slow round`() {

@@ -202,13 +202,20 @@ import Testing
     }
 
     /// A queue whose first batch is durable, but has no seal yet.
-    private func unsealedQueue(_ status: LogStatus) -> LogQueue {
+    private func unsealedQueue(_ status: LogStatus, milliCores: Int? = nil) -> LogQueue {
         var queue = LogQueue(status: status, hasRecords: true)
         queue.append([entries(1...1)], completing: [(tablet, .persisted(WriteTicket(1)))])
         _ = queue.takeWork(now: .zero)
         _ = queue.finished(
-            LogResult(failure: nil, status: status, needsSeal: true), now: .zero)
+            LogResult(failure: nil, status: status, needsSeal: true), milliCores: milliCores,
+            now: .zero)
         return queue
+    }
+
+    @Test(arguments: [(nil, 10), (1_000, 10), (500, 20), (100, 50)] as [(Int?, Int)])
+    func `only a full node with less than a core seals later`(milliCores: Int?, delay: Int) throws {
+        let due = unsealedQueue(try emptyLogStatus(), milliCores: milliCores).nextDeadline
+        #expect(due == .zero + .milliseconds(delay))
     }
 
     @Test func `a seal without disk space is written later, and the log does not count as full`()

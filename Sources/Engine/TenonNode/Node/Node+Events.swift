@@ -115,7 +115,7 @@ extension Node {
     /// Takes the result of a write that the log thread has ended.
     package func logFinished(_ result: LogResult, now: Instant) {
         monitor.observe(result, now: now)
-        let outcome = loop.log.finished(result, now: now)
+        let outcome = loop.log.finished(result, milliCores: loop.scarceMilliCores, now: now)
         host.space.noteLogDamage()
         switch outcome {
         case .written(let completions, let hasSpaceAgain):

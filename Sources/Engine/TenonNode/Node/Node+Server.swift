@@ -47,6 +47,10 @@ extension Node {
         loop.milliCores = (1...1_000).contains(milliCores) ? milliCores : 1_000
     }
 
+    /// Notes that the node has been full for a moment. It then counts as full until a second is
+    /// calm. No report has the moment, so it moves no tablet.
+    package func observeSurge() { loop.isFull = true }
+
     /// Replaces the server's warnings in the status, for example about certificates.
     package func setServerWarnings(_ warnings: [NodeWarning]) {
         gate.access.serverWarnings = warnings

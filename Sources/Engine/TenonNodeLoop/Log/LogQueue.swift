@@ -18,6 +18,8 @@ package struct LogQueue: ~Copyable {
     /// Time without a further write after which an empty batch proves that the last batch was
     /// durable (Rule L1).
     private static let sealDelay = TimeSpan.milliseconds(10)
+    /// The longest such time of a full node with less than a core.
+    private static let scarceSealDelayMax = TimeSpan.milliseconds(50)
     /// Time after which refused records are tried again, if the log was full.
     private static let retryDelay = TimeSpan.milliseconds(100)
 
@@ -141,7 +143,12 @@ package struct LogQueue: ~Copyable {
     }
 
     /// Takes the result of the write under way.
-    package mutating func finished(_ result: LogResult, now: Instant) -> Outcome {
+    ///
+    /// - Parameter milliCores: the thousandths of a core that the node has, if it is full. Its quota
+    ///   stops it between its writes anyway, and a seal would cost as much as each write.
+    package mutating func finished(_ result: LogResult, milliCores: Int? = nil, now: Instant)
+        -> Outcome
+    {
         guard let written = writing else {
             preconditionFailure("the log finished work that the node did not order")
         }
@@ -164,7 +171,8 @@ package struct LogQueue: ~Copyable {
         precondition(
             !isFull || !waiting.isEmpty,
             "the log with \(status.freeBytes) B of free space counts as full, but no record waits")
-        sealAt = result.needsSeal ? sealAt ?? now + LogQueue.sealDelay : nil
+        let delay = min(Self.scarceSealDelayMax, Self.sealDelay * 1_000 / (milliCores ?? 1_000))
+        sealAt = result.needsSeal ? sealAt ?? now + delay : nil
         return .written(written.completions, hasSpaceAgain: hadNoSpace && !isFull)
     }
 

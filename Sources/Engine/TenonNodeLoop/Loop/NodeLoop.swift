@@ -24,6 +24,8 @@ package final class NodeLoop {
     package var isFull = false
     /// The thousandths of a core that the event loop may use.
     package var milliCores = 1_000
+    /// The same if the node is full; otherwise nil.
+    package var scarceMilliCores: Int? { isFull ? milliCores : nil }
     package var generator: SeededGenerator
 
     package var log: LogQueue

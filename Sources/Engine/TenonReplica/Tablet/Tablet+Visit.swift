@@ -32,7 +32,7 @@ package struct Turn {
         self.roundTrips = roundTrips
         self.slack = slack
         self.rulesVersion = rulesVersion
-        scarceMilliCores = loop.isFull ? loop.milliCores : nil
+        scarceMilliCores = loop.scarceMilliCores
         self.loop = loop
     }
 }

@@ -132,6 +132,7 @@ final class NodeDriver: @unchecked Sendable {
         if let percent = processor.measureIfDue(now: now) {
             node.observe(busyPercent: percent, milliCores: processor.usableMilliCores)
         }
+        if processor.findsSurge(now: now) { node.observeSurge() }
         if node.wantsAnotherTurn { wantTurn() } else { setTimer(now: now) }
     }
 

@@ -1,4 +1,5 @@
 import TenonCore
+internal import TenonPlacement
 
 /// Measures how near a node is to the end of its processor time (Rule D1).
 ///
@@ -31,6 +32,8 @@ struct ProcessorMeter {
     /// The quota of a container can change while it runs.
     private var quotaRounds = Cadence(.seconds(10))
     private var last: Reading?
+    private var glances = Cadence(.milliseconds(200))
+    private var lastGlance: Reading?
 
     init(workers: WorkerThreads?) { self.workers = workers }
 
@@ -40,9 +43,7 @@ struct ProcessorMeter {
     /// Returns the busy share once in a second, and nil in between. Only the loop may call this.
     mutating func measureIfDue(now: Instant) -> Int? {
         guard readings.beginIfDue(now: now) else { return nil }
-        let reading = Reading(
-            loop: ProcessResources.threadCPUMicroseconds + (workers?.awaitedMicroseconds ?? 0),
-            process: ProcessResources.cpuMicroseconds(), at: now)
+        let reading = reading(at: now)
         defer { last = reading }
         guard let last else { return nil }
         if quotaRounds.beginIfDue(now: now) {
@@ -52,6 +53,22 @@ struct ProcessorMeter {
                 milliCores.withLock { $0 = usable }
             }
         }
-        return reading.busyPercent(since: last, milliCores: milliCores.withLock { $0 })
+        return reading.busyPercent(since: last, milliCores: usableMilliCores)
+    }
+
+    /// Looks five times in a second whether the node has been full since the last look.
+    mutating func findsSurge(now: Instant) -> Bool {
+        guard glances.beginIfDue(now: now) else { return false }
+        let reading = reading(at: now)
+        defer { lastGlance = reading }
+        guard let lastGlance else { return false }
+        let percent = reading.busyPercent(since: lastGlance, milliCores: usableMilliCores)
+        return LoadReport.isFull(at: percent, wasFull: false)
+    }
+
+    private func reading(at now: Instant) -> Reading {
+        Reading(
+            loop: ProcessResources.threadCPUMicroseconds + (workers?.awaitedMicroseconds ?? 0),
+            process: ProcessResources.cpuMicroseconds(), at: now)
     }
 }
