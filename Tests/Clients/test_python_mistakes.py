@@ -155,7 +155,7 @@ class ForgottenThreads(PythonTest):
             tx.put(self.name, "1")
             return concurrent.futures.Future()
 
-        self.assertRaisesRegex(TypeError, "its future", self.keys.transaction, work)
+        self.assertRaisesRegex(TypeError, "returned a future", self.keys.transaction, work)
         self.assertIsNone(self.keys.get(self.name))
 
     def test_joined_threads_are_complete(self) -> None:
@@ -236,6 +236,16 @@ class ForgottenAwaits(OneNodeTest, unittest.IsolatedAsyncioTestCase):
 
         await self.assert_task_is_missed("another task", credit)
         await self.assert_task_is_missed("tx.get_many", lambda tx: tx.get("payee"))
+
+    async def test_a_task_whose_inner_coroutine_has_the_transaction(self) -> None:
+        async def credit(tx) -> None:
+            await self.later.wait()
+            tx.adjust("payee", 1)
+
+        async def wrap(inner) -> None:
+            await inner
+
+        await self.assert_task_is_missed("the task credit", lambda tx: wrap(credit(tx)), turns=1)
 
     async def test_a_task_that_waits_for_its_read(self) -> None:
         async def credit(tx) -> None:

@@ -142,9 +142,11 @@ def for_core(work: Callable[[AsyncTransaction], Awaitable[Result]]) -> Callable[
 def _require_no_task_with(tx: AsyncTransaction) -> None:
     """Finds a task that waits for something else before its next call, which would come after the commit."""
     for task in asyncio.all_tasks() - {asyncio.current_task()}:
-        frame = getattr(task.get_coro(), "cr_frame", None)
-        if frame and any(value is tx for value in frame.f_locals.values()):
-            raise left_behind(f"the end of the task {frame.f_code.co_name}, which has tx")
+        awaited: object = task.get_coro()
+        while frame := getattr(awaited, "cr_frame", None):
+            if any(value is tx for value in frame.f_locals.values()):
+                raise left_behind(f"the end of the task {frame.f_code.co_name}, which has tx")
+            awaited = getattr(awaited, "cr_await", None)
 
 
 def handler_for_core(

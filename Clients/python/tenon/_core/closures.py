@@ -16,7 +16,6 @@ from .._errors import Conflict, HistoryGone, KeyReused, MalformedValue, NotUniqu
 from .calls import Calls
 from .retries import pause_after
 from .run import Run
-from .usage import left_behind
 
 Result = TypeVar("Result")
 
@@ -65,7 +64,7 @@ def _require_finished(result: object) -> None:
     if result is None:
         return
     if isinstance(result, concurrent.futures.Future):
-        raise left_behind("its future completed")
+        raise TypeError("the function has returned a future, so nothing is written: wait for it, and return its result")
     if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
         raise TypeError(
             "a transaction's function cannot return an awaitable or a generator: an async function needs an "
