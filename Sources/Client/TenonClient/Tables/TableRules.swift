@@ -86,10 +86,9 @@ package struct TableRules: Sendable {
 
     /// The prefix of all records.
     package var records: TupleKey { Self.records(ofTable: name) }
-    /// The key of the ``TableSchema``.
     /// The keys of the records, the entries and the schema.
     package var keys: KeyInterval { TupleKey(name).prefixRange.keys }
-
+    /// The key of the ``TableSchema``.
     var schemaKey: Bytes { TupleKey(name, Section.schema).tenonBytes }
 
     /// Returns the prefix of all records of a table.
