@@ -45,6 +45,7 @@ import Testing
         let old = try #require(cluster.leader())
         let new = old % 3 + 1
         #expect(cluster.put("a", "1") != nil)
+        #expect(cluster.ask(old, .transferLeadership(to: NodeID(UInt32(old)))) == .done)
         #expect(cluster.ask(old, .transferLeadership(to: NodeID(UInt32(new)))) == .done)
         #expect(
             cluster.run(within: .seconds(1), every: .milliseconds(5)) { cluster.leader() == new })

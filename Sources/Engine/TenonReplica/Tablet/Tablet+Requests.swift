@@ -73,8 +73,11 @@ extension Tablet {
         guard let target = raft.membership.incoming.first(where: { $0.node == node }) else {
             return .refusal(Refusal(.invalid, "node \(node) has no voter of tablet \(id)"))
         }
-        do {
+        do throws(TransferError) {
             try raft.transferLeadership(to: target.replica, now: now)
+            return .done
+        } catch .alreadyLeader {
+            // The client's directory can be old, or an earlier attempt has succeeded.
             return .done
         } catch {
             let text = "node \(node) cannot take over tablet \(id): \(error)"
