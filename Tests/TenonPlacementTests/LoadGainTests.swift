@@ -31,6 +31,33 @@ struct LoadGainTests {
         #expect(model.steps == steps)
     }
 
+    /// Returns a cluster in which two nodes follow all six busy tablets. Ten idle tablets give each
+    /// other node as many replicas.
+    private func withCrowdedFollowers(capacity: Int) -> LoadModel {
+        var model = flooded(nodes: 8, followerPercent: 70)
+        (model.rate, model.capacity) = (60_000, capacity)
+        model.addTablets(at: (1...5).map { $0 * 65_536 / 6 } + (65_536..<65_546))
+        for place in 0..<16 {
+            let nodes = place < 6 ? [place + 3, 1, 2] : (0..<3).map { (place * 3 + $0) % 6 + 3 }
+            model.placement.tablets[place].voters = nodes.enumerated().map {
+                Member(replica: ReplicaID(UInt64($0) + 1), node: NodeID(UInt32($1)))
+            }
+            model.placement.tablets[place].leader = NodeID(UInt32(nodes[0]))
+        }
+        model.run(seconds: 20)
+        return model
+    }
+
+    @Test(.needs(.optimisedEngine))
+    func `followers leave only full nodes, and then stay`() {
+        var model = withCrowdedFollowers(capacity: 28_000)
+        #expect(model.served == model.rate)
+        let busy = model.placement.tablets.prefix(6).map(\.voters)
+        model.run(seconds: 10)
+        #expect(model.placement.tablets.prefix(6).map(\.voters) == busy)
+        #expect(withCrowdedFollowers(capacity: 90_000).copies == 0)
+    }
+
     /// Whether three nodes split one of their tablets, of which the first has 44 % of the load.
     private func correctsUnevenTablets(followerPercent: Int) -> Bool {
         var model = flooded(nodes: 3, followerPercent: followerPercent)

@@ -50,7 +50,9 @@ extension Planner {
     ) {
         for place in tablets.indices where !isHandled[place] && !tablets[place].isHeld {
             let tablet = tablets[place]
-            let staying = history.load.isPlacedByLoad(tablet.id, now: now) ? tablet.leader : nil
+            let isBusy = history.load.isPlacedByLoad(tablet.id, now: now)
+            if isBusy, history.loadSteps.placesFollowers { continue }
+            let staying = isBusy ? tablet.leader : nil
             let givers = movableVoters(of: tablet).filter {
                 $0.node != staying && load($0.node) >= search.loadMin
             }

@@ -47,12 +47,18 @@ struct LoadRound {
         }
         guard history.loadSteps.beginSearch(now: now) else { return }
         history.load.expire(now: now)
-        history.loadSteps.expire(now: now)
+        history.loadSteps.expire(isBusy: history.load.isBusy, now: now)
         if history.load.isBusy, !isPlanted(.loadIgnored) { sumLoads() }
         let busiestFirst = rates.indices.sorted { (rates[$1], $0) < (rates[$0], $1) }
         let uneven = busiestFirst.prefix(LoadRound.examinedMax).filter { !reliefs(of: $0).isEmpty }
-        guard history.loadSteps.note(isUneven: !uneven.isEmpty, now: now) else { return }
-        for node in uneven.prefix(Placement.transfersMax) { relieve(node) }
+        if history.loadSteps.note(isUneven: !uneven.isEmpty, now: now) {
+            for node in uneven.prefix(Placement.transfersMax) { relieve(node) }
+        }
+        guard !rates.isEmpty, history.loadSteps.isResting(now: now) else { return }
+        let busy = led.flatMap { $0.prefix(LoadRound.examinedMax) }.map {
+            ($0.place, $0.entry.rate)
+        }
+        FollowerRelief(of: busy, ledRates: rates, planner).run(&planner, &history, now: now)
     }
 
     private mutating func sumLoads() {
@@ -85,18 +91,7 @@ struct LoadRound {
     /// Returns the voter that a replica on the node `to` can replace without harm to the policy;
     /// nil if there is none. The leader is the last choice.
     private mutating func voterToReplace(in tablet: Placement.Tablet, by to: Int) -> NodeID? {
-        let (view, nodes) = (planner.view(of: tablet), planner.nodes)
-        let voters = planner.places(tablet.voters)
-        guard voters.count == tablet.voters.count, voters.allSatisfy({ nodes[$0].isAlive }) else {
-            return nil
-        }
-        let possible = voters.filter { leaving in
-            let after = voters.filter { $0 != leaving } + [to]
-            return !nodes[leaving].isWitness
-                && planner.evensOut(tablet, nodes[leaving].id, nodes[to].id)
-                && (planner.allowsBalance(to: after, of: tablet, view)
-                    || isPlanted(.loadIgnoresPolicy))
-        }
+        let (possible, nodes) = (planner.replaceableVoters(of: tablet, by: to), planner.nodes)
         func rank(_ node: Int) -> (Int, Int) {
             (nodes[node].id == tablet.leader ? 0 : 1, planner.replicaCounts[node])
         }

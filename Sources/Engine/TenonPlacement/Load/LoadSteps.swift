@@ -35,6 +35,9 @@ package struct LoadSteps: Sendable {
 
     /// The time for which the load must be uneven before the first step.
     package var patience = standardPatience
+    /// Whether a follower has moved for the present load. The balance of counts then leaves all
+    /// voters of busy tablets alone, because it would move one back.
+    private(set) var placesFollowers = false
     private var moves: [TabletID: Move] = [:]
     /// The starts of each tablet's moves within ``MoveHistory/window``.
     private var starts: [TabletID: [Instant]] = [:]
@@ -72,8 +75,14 @@ package struct LoadSteps: Sendable {
     /// Whether the reports show the effect of the last step.
     func isSettled(now: Instant) -> Bool { now >= lastStep + LoadSteps.settling }
 
+    /// Whether the reports show all steps, and no leadership or split is on its way.
+    func isResting(now: Instant) -> Bool { isSettled(now: now) && !hasMoves && !wantsSplits }
+
     /// Forgets the steps that no longer count.
-    mutating func expire(now: Instant) {
+    ///
+    /// - Parameter isBusy: whether the cluster still has load.
+    mutating func expire(isBusy: Bool, now: Instant) {
+        if !isBusy { placesFollowers = false }
         // The tablet of such a move no longer exists.
         moves = moves.filter { now < $0.value.deadline + MoveHistory.window }
         starts = starts.mapValues { $0.filter { now < $0 + MoveHistory.window } }
@@ -103,6 +112,12 @@ package struct LoadSteps: Sendable {
         moves[tablet] = Move(node: node, deadline: now + LoadSteps.takeOverMax)
         starts[tablet, default: []].append(now)
         lastStep = now
+    }
+
+    /// Notes that a follower of a tablet moves. That counts like a move of its leader.
+    mutating func noteFollowerMove(of tablet: TabletID, now: Instant) {
+        starts[tablet, default: []].append(now)
+        placesFollowers = true
     }
 
     /// Gives a move more time, because the members of its tablet are changing.
