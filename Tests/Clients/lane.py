@@ -10,9 +10,9 @@ from conductor import HERE, SHARED
 from harness import OneNodeTest
 
 
-def tests_in(suite: unittest.TestSuite) -> Iterator[unittest.TestCase]:
+def cases_in(suite: unittest.TestSuite) -> Iterator[unittest.TestCase]:
     for each in suite:
-        yield from tests_in(each) if isinstance(each, unittest.TestSuite) else [each]
+        yield from cases_in(each) if isinstance(each, unittest.TestSuite) else [each]
 
 
 def take(name: str) -> bool:
@@ -34,7 +34,7 @@ def passes(name: str, suite: unittest.TestSuite) -> bool:
 
 def main() -> int:
     classes: dict[type, unittest.TestSuite] = collections.defaultdict(unittest.TestSuite)
-    for test in tests_in(unittest.defaultTestLoader.discover(str(HERE))):
+    for test in cases_in(unittest.defaultTestLoader.discover(str(HERE))):
         classes[type(test)].addTest(test)
     status = 0
     # The classes with a cluster of their own take longest, so they start first.
