@@ -112,8 +112,8 @@ import TenonCore
             let piece = unsafe UnsafeRawBufferPointer(start: start, count: count)
             return unsafe WebTransfer.at(context)?.receive(piece: piece) == true ? count : 0
         }
-        let onProgress: curl_xferinfo_callback = { context, _, _, _, _ in
-            unsafe WebTransfer.at(context)?.isAbandoned == false ? 0 : 1
+        let onProgress: curl_xferinfo_callback = { context, _, received, _, sent in
+            unsafe WebTransfer.at(context)?.advance(to: Int(received + sent)) == true ? 0 : 1
         }
         try check(unsafe ccurl_set_receiver(curl, handle, CURLOPT_HEADERFUNCTION, onLine))
         try check(unsafe ccurl_set_receiver(curl, handle, CURLOPT_WRITEFUNCTION, onPiece))

@@ -5,8 +5,6 @@ import TenonSecurity
 
 /// Sends requests over HTTP/1.1, and keeps their connections for later requests.
 final class WebClient: WebTransport {
-    /// The longest time for a request with its answer.
-    private static let timeout = TimeAmount.seconds(120)
     /// The most requests that run at once, because each blocks a thread. Further requests wait.
     private static let requestsMax = 32
     private static let threads = {
@@ -42,11 +40,15 @@ final class WebClient: WebTransport {
     func send(_ request: WebRequest, to origin: WebOrigin) async throws -> WebAnswer {
         let loop = MultiThreadedEventLoopGroup.singleton.any()
         let answer = loop.makePromise(of: WebAnswer.self)
-        let timer = loop.scheduleTask(in: Self.timeout) {
-            answer.fail(BackupError(.target, "no answer within two minutes"))
-        }
         // The caller does not wait for the thread, which can hang in the look-up of a name.
         let transfer = WebTransfer(request, to: origin)
+        let (watch, interval) = (
+            Locked(ProgressWatch()), TimeAmount.seconds(ProgressWatch.intervalSeconds)
+        )
+        let timer = loop.scheduleRepeatedTask(initialDelay: interval, delay: interval) { _ in
+            guard watch.withLock({ $0.hasStalled(at: transfer.movedBytes) }) else { return }
+            answer.fail(BackupError(.target, "no answer within two minutes"))
+        }
         defer {
             timer.cancel()
             transfer.abandon()

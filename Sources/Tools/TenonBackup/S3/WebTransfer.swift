@@ -13,6 +13,7 @@ final class WebTransfer: @unchecked Sendable {
     /// The reason why the transfer has refused a part of the answer.
     private(set) var refusal: BackupError?
     private let abandoned = Atomic(false)
+    private let moved = Atomic(0)
     private var headBytes = 0
     private var headers: [String: String] = [:]
     private var body: [UInt8] = []
@@ -27,6 +28,15 @@ final class WebTransfer: @unchecked Sendable {
 
     /// Ends the transfer soon. Any thread may call this.
     func abandon() { abandoned.store(true, ordering: .relaxed) }
+
+    /// The bytes of both bodies that are sent or received. Any thread may read this.
+    var movedBytes: Int { moved.load(ordering: .relaxed) }
+
+    /// Takes the new value of ``movedBytes``, and returns whether the transfer continues.
+    func advance(to bytes: Int) -> Bool {
+        moved.store(bytes, ordering: .relaxed)
+        return !isAbandoned
+    }
 
     /// Returns the address of the request.
     func url() throws -> String {
