@@ -166,6 +166,13 @@ class Receipts(Requests):
             self.assertEqual(self.refused("keyReused", **self.receipt(other, key=key))["key"], key)
             self.assertEqual(self.op(**self.receipt(first, key=key))["result"], "null")
 
+    def test_no_other_step_writes_the_key_of_a_receipt(self) -> None:
+        receipt = self.receipt("1", result="1")
+        for step in {"op": "put", "value": "mine"}, {"op": "adjust", "amount": 1}, {"op": "delete"}:
+            for steps in [step | {"key": self.name}, receipt], [receipt, step | {"key": self.name}]:
+                self.refused("invalid", "txn", then=steps)
+        self.assertFalse(self.op("get", key=self.name)["found"])
+
     def test_a_decline_stays_after_the_money_has_arrived(self) -> None:
         payment = {"op": "adjust", "key": "poor", "amount": -10, "min": 0}, self.receipt("10", result="true")
         self.assertFalse(self.txn(*payment))
@@ -551,6 +558,17 @@ class Pipe(Receipts, Tables, Queues):
         answer = json.loads(pipe.stdout.readline())
         self.idle.put(pipe)
         return answer
+
+    def test_a_closed_output_that_stops_requests_is_no_success(self) -> None:
+        line = json.dumps({"op": "put", "key": self.name, "value": "1", "wait": True}) + "\n"
+        pipe = self.enterContext(subprocess.Popen(
+            self.cluster.command("pipe"), env=self.cluster.environment,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+        pipe.stdout.close()
+        pipe.stdin.write(line * 200)
+        pipe.stdin.close()
+        self.assertIn("only some requests have run", pipe.stderr.read())
+        self.assertEqual(pipe.wait(), 3)
 
 
 class Bounds(Requests):

@@ -12,6 +12,17 @@ import Testing
         }
     }
 
+    @Test func `a closure cannot write its own business key`() async throws {
+        try await withKeys { keys in
+            let error = await failure {
+                try await keys.transaction(once: "order", request: 1) { $0.put("order", "mine") }
+            }
+            #expect(error?.kind == .invalid && error?.failedKey == "order")
+            let stored = try await keys.get("order")
+            #expect(stored == nil)
+        }
+    }
+
     @Test(arguments: [false, true])
     func `only a kept decline outlasts new money`(isKept: Bool) async throws {
         try await withKeys { keys in

@@ -34,6 +34,14 @@ package struct BusinessRequest: Sendable {
             canonical.flatMap { $0 == json ? nil : Base64.encode($0.sha256) } ?? digest
     }
 
+    /// Returns the refusal of a transaction that writes its own business key.
+    package static func collision(at key: Bytes) -> TenonError {
+        TenonError(
+            .invalid, .notApplied,
+            "the transaction writes its business key, which holds the receipt: use two keys"
+        ).naming(key)
+    }
+
     /// Returns the receipt of a success.
     package func receipt(result json: Bytes) -> Bytes {
         let canonical = canonicalDigest == digest ? "" : #""canonical":"\#(canonicalDigest)","#

@@ -112,6 +112,9 @@ private struct RunOnce<Result: Codable> {
                 return try answer(in: stored.bytes)
             }
             let answer = try await decide(tx)
+            if tx.view.writes.contains(where: { $0.key == request.key }) {
+                throw BusinessRequest.collision(at: request.key)
+            }
             tx.put(request.key, try receipt(of: answer), expiresIn: lifetime)
             return answer
         }

@@ -48,7 +48,13 @@ struct Pipe: AsyncParsableCommand {
                     ending.finish(throwing: error)
                 }
             }
-            for try await _ in end {}
+            do {
+                for try await _ in end {}
+            } catch is Interruption {
+                throw Exit.unknown.reporting(
+                    "the output is closed or full, so only some requests have run: read all "
+                        + "answers, or send them to /dev/null")
+            }
         }
     }
 
@@ -64,7 +70,7 @@ struct Pipe: AsyncParsableCommand {
                 do {
                     try await output.write(answer(), id: id)
                 } catch {
-                    outputFailed(error)
+                    outputFailed(Interruption())
                 }
             }
         }
@@ -100,6 +106,9 @@ struct Pipe: AsyncParsableCommand {
             return (nil, .refused(TenonError(.tooLarge, .notApplied, message)))
         }
     }
+
+    /// An answer cannot be written, so the remaining requests do not run.
+    private struct Interruption: Error {}
 
     /// The content of a line.
     private enum Request {
