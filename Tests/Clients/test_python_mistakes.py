@@ -48,6 +48,16 @@ class Mistakes(PythonTest):
     def assert_refused(self, pattern: str, work) -> None:
         self.assertRaisesRegex(TypeError, pattern, self.keys.transaction, work)
 
+    def test_a_key_is_no_range(self) -> None:
+        for call in self.keys.scan, self.keys.watch, self.keys.snapshot, self.keys.delete_range:
+            with self.assertRaisesRegex(TypeError, "a str is no Range"):
+                call("a")
+        self.assert_refused("a str is no Range", lambda tx: tx.scan("a"))
+
+    def test_the_last_instant_has_json_and_a_date_has_none(self) -> None:
+        self.assertIn(b"9999-12-31T23:59:59.999Z", tenon.to_json([datetime.max.replace(tzinfo=UTC)]))
+        self.assertRaisesRegex(TypeError, "use a datetime", tenon.to_json, datetime.now(UTC).date())
+
     def test_an_id_or_a_search_value_of_another_type(self) -> None:
         wallet = Wallet(1, owner="alice")
         self.keys.transaction(lambda tx: tx.insert_into(self.wallets, wallet))

@@ -139,6 +139,13 @@ class Range:
 ALL = Range()
 
 
+def require_range(keys: object) -> None:
+    """A key alone could mean itself or a prefix, so no call guesses."""
+    if not isinstance(keys, Range):
+        remedy = "use Range.prefix, Range.only, Range.between, or the records of a table"
+        raise TypeError(f"a {type(keys).__name__} is no Range: {remedy}")
+
+
 @dataclass(frozen=True)
 class Condition:
     """The state that a key must have for a write. Set exactly one field."""
@@ -226,6 +233,8 @@ def error_in(answer: Json, request: Json | None = None) -> TenonError:
 
 def merged(ranges: list[Range]) -> list[Range]:
     """Returns the same keys as sorted ranges that neither touch nor overlap."""
+    for keys in ranges:
+        require_range(keys)
     result: list[Range] = []
     for keys in sorted(ranges, key=lambda each: each.start):
         if not result or (result[-1].end is not None and result[-1].end < keys.start):

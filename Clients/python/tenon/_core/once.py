@@ -8,8 +8,7 @@ from typing import Any, NoReturn
 from .._errors import ConditionFailed, MalformedValue
 from .._json.faithful import request_json, require_same, to_json
 from .._json.reader import from_json
-from .._values import Data, Json, bytes_in, has_bytes, lifetime_json, to_base64, to_bytes
-from .additions import out_of_bounds
+from .._values import Data, Json, bytes_in, described, has_bytes, lifetime_json, to_base64, to_bytes
 from .calls import Calls
 from .closures import transact
 from .run import Run
@@ -72,7 +71,9 @@ class Once:
 
     def _outcome(self, receipt: Json) -> Any:
         if has_bytes(receipt, "declined"):
-            raise out_of_bounds(bytes_in(receipt, "declined"), current=None)
+            failed_key = bytes_in(receipt, "declined")
+            problem = f"the sum of {described(failed_key)} would have left its bounds"
+            raise ConditionFailed(f"{described(self._key)} remembers that {problem}", failed_key=failed_key)
         if not has_bytes(receipt, "result"):
             raise MalformedValue("the receipt has no result", failed_key=self._key)
         return self._result_in(bytes_in(receipt, "result"))

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from .._errors import Invalid
-from .._values import ALL, Data, Item, Json, Page, Range, covers, merged, range_json, to_bytes, to_keys
+from .._values import ALL, Data, Item, Json, Page, Range, covers, merged, range_json, require_range, to_bytes, to_keys
 from .calls import PAGE_ITEMS, Calls
 
 
@@ -69,11 +69,13 @@ class Reads:
 
     async def page(self, keys: Range, limit: int, after: str | None, reverse: bool) -> Page:
         """Reads a page of a list."""
+        require_range(keys)
         self.require([keys])
         return await self.calls.page(keys, limit, after, reverse)
 
     def scan(self, keys: Range, limit: int | None, reverse: bool) -> Scan:
         """Returns a scan that has read nothing."""
+        require_range(keys)
         self.require([keys])
         return Scan(self.calls, keys, limit, reverse)
 

@@ -4,7 +4,20 @@ import threading
 from collections.abc import Callable, Collection, Iterable
 
 from .._errors import LockLost, TenonError, TooLarge
-from .._values import Data, Item, Json, Range, bytes_in, described, error_in, item_in, step_json, to_base64, to_keys
+from .._values import (
+    Data,
+    Item,
+    Json,
+    Range,
+    bytes_in,
+    described,
+    error_in,
+    item_in,
+    require_range,
+    step_json,
+    to_base64,
+    to_keys,
+)
 from .calls import PAGE_ITEMS, Calls
 from .usage import Usage
 from .view import View, up_to
@@ -56,6 +69,7 @@ class Run:
 
     async def scan(self, keys: Range, limit: int | None, reverse: bool) -> list[Item]:
         """Reads a range after the writes so far. The keys beyond the limit do not count as read."""
+        require_range(keys)
         items: list[Item] = []
         cursor = None
         size = min(limit or PAGE_ITEMS, PAGE_ITEMS)

@@ -5,7 +5,7 @@ import time
 
 from .._changes import Event, change_in
 from .._errors import Conflict, Invalid, Overloaded, TenonError, Unavailable
-from .._values import Json, Range, error_in
+from .._values import Json, Range, error_in, require_range
 from .attempts import Reply
 from .calls import Calls
 from .link import Request, Route
@@ -21,6 +21,7 @@ class Follower:
     """The position and the stream of a watch. The driver lets one caller at a time into `next`."""
 
     def __init__(self, calls: Calls, keys: Range, after: str | int | None, in_order: bool, with_progress: bool) -> None:
+        require_range(keys)
         self.position = "" if after is None else str(after)
         self._calls = calls
         self._sender = calls.sender.here()

@@ -9,6 +9,7 @@ from .._values import (
     addition_json,
     condition_json,
     range_json,
+    require_range,
     step_json,
     to_base64,
     to_bytes,
@@ -49,6 +50,7 @@ async def add(
 
 async def delete_range(calls: Calls, keys: Range, open_ended: bool) -> bool:
     """Returns whether the deletion was atomic."""
+    require_range(keys)
     is_open = not keys.start or keys.end is None
     if is_open and not open_ended:
         raise Invalid("the range has no start or no end: to delete all these keys, pass open_ended=True")

@@ -8,6 +8,7 @@ _DIGITS_MAX = 10_000
 _UNIX_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 # Swift's `put(json:)` writes a date as the seconds since this instant.
 _SWIFT_EPOCH = datetime(2001, 1, 1, tzinfo=UTC)
+_LAST_INSTANT = datetime(9999, 12, 31, 23, 59, 59, 999_000, tzinfo=UTC)
 _MILLISECOND = timedelta(milliseconds=1)
 
 
@@ -37,7 +38,8 @@ def unix_milliseconds(instant: datetime) -> int:
 
 def instant_text(instant: datetime) -> str:
     """Returns the nearest millisecond in RFC 3339."""
-    nearest = _UNIX_EPOCH + unix_milliseconds(instant) * _MILLISECOND
+    # The nearest millisecond of `datetime.max` lies in the year 10000.
+    nearest = _UNIX_EPOCH + min(unix_milliseconds(instant) * _MILLISECOND, _LAST_INSTANT - _UNIX_EPOCH)
     return nearest.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 

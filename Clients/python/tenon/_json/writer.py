@@ -8,7 +8,7 @@ import dataclasses
 import enum
 import functools
 import json
-from datetime import datetime
+from datetime import date, datetime
 from decimal import Decimal
 from typing import Any
 from uuid import UUID
@@ -75,6 +75,8 @@ class Writer:
                 return quoted(str(value).upper())
             case datetime():
                 return quoted(instant_text(value))
+            case date():
+                raise TypeError(f"the date {value} is no instant: use a datetime with a time zone, or a string")
             case bytes():
                 return quoted(base64.b64encode(value).decode())
         raise TypeError(f"a {type(value).__name__} has no JSON: use a dataclass, a dict, a list or a string")

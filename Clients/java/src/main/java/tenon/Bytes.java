@@ -6,6 +6,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.util.Arrays;
 import java.util.Base64;
+import java.util.Objects;
 import tenon.TenonException.Kind;
 
 /** An immutable key or value. Keys are sorted by their unsigned bytes. */
@@ -23,6 +24,7 @@ public final class Bytes implements Comparable<Bytes> {
    * @throws IllegalArgumentException if the text has half a surrogate pair, which UTF-8 cannot encode
    */
   public static Bytes of(String text) {
+    Objects.requireNonNull(text, "a key or a value cannot be null");
     for (int place = 0; place < text.length(); place++) {
       if (!Character.isSurrogate(text.charAt(place))) continue;
       if (Character.isBmpCodePoint(text.codePointAt(place))) {

@@ -30,7 +30,8 @@ record TableField(List<String> path, Class<?> type) {
   TableField requireOrder() {
     boolean isPlain = INTEGER_TYPES.contains(type) || OTHER_PLAIN_TYPES.contains(type) || type.isEnum();
     if (isPlain || TYPE_NAMES.containsKey(type)) return this;
-    String remedy = type == BigDecimal.class ? "use whole minor units, or withType and double" : "name a simple field";
+    String remedy = type == BigDecimal.class ? "use whole minor units, or withType and double"
+        : "name a text, a number, a boolean, an enum, a UUID or an Instant";
     throw new IllegalArgumentException("the field " + this + " is a " + type.getSimpleName() + ": " + remedy);
   }
 
