@@ -213,7 +213,9 @@ import Testing
     }
 
     @Test(arguments: [(nil, 10), (1_000, 10), (500, 20), (100, 50)] as [(Int?, Int)])
-    func `only a full node with less than a core seals later`(milliCores: Int?, delay: Int) throws {
+    func `only a full node with less than a core orders a seal later`(milliCores: Int?, delay: Int)
+        throws
+    {
         let due = unsealedQueue(try emptyLogStatus(), milliCores: milliCores).nextDeadline
         #expect(due == .zero + .milliseconds(delay))
     }

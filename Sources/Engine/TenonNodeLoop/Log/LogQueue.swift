@@ -17,8 +17,8 @@ package import TenonLog
 package struct LogQueue: ~Copyable {
     /// Time without a further write after which an empty batch proves that the last batch was
     /// durable (Rule L1).
-    private static let sealDelay = TimeSpan.milliseconds(10)
-    /// The longest such time of a full node with less than a core.
+    package static let sealDelay = TimeSpan.milliseconds(10)
+    /// The longest wait of a full node with less than a core. Its log thread has sealed by then.
     private static let scarceSealDelayMax = TimeSpan.milliseconds(50)
     /// Time after which refused records are tried again, if the log was full.
     private static let retryDelay = TimeSpan.milliseconds(100)
@@ -144,8 +144,8 @@ package struct LogQueue: ~Copyable {
 
     /// Takes the result of the write under way.
     ///
-    /// - Parameter milliCores: the thousandths of a core that the node has, if it is full. Its quota
-    ///   stops it between its writes anyway, and a seal would cost as much as each write.
+    /// - Parameter milliCores: the thousandths of a core that the node has, if it is full. It orders the
+    ///   seal later, because two turns after each write would cost more than the log thread's seal.
     package mutating func finished(_ result: LogResult, milliCores: Int? = nil, now: Instant)
         -> Outcome
     {

@@ -23,6 +23,10 @@ final class LogThread: @unchecked Sendable {
     /// The shortest and the longest pause, in nanoseconds.
     private static let zeroingPauses: ClosedRange<UInt64> = 5_000_000...200_000_000
 
+    /// The thread seals by itself, so that Rule L1 also holds while the event loop is late.
+    private static let sealDelay = DispatchTimeInterval.nanoseconds(
+        Int(LogQueue.sealDelay.nanoseconds))
+
     private let log: Log
     private let pool = NIOThreadPool(numberOfThreads: 1)
     /// At most one order of each kind.
@@ -64,15 +68,22 @@ final class LogThread: @unchecked Sendable {
     private func serve() {
         ThreadName.log.adopt()
         var zeroingAt: DispatchTime?
+        var sealAt = DispatchTime.distantFuture
         while true {
-            if arrivals.wait(timeout: zeroingAt ?? .distantFuture) == .success {
+            if arrivals.wait(timeout: min(sealAt, zeroingAt ?? .distantFuture)) == .success {
                 switch orders.withLock({ $0.removeFirst() }) {
                 case .work(let work, let loop, let done):
                     let result = run(work)
+                    sealAt = result.needsSeal ? .now() + Self.sealDelay : .distantFuture
                     loop.execute { done(result) }
                 case .beginZeroing: zeroingAt = .now()
                 case .stop: return
                 }
+            }
+            if sealAt <= .now() {
+                sealAt = .distantFuture
+                // The node orders the seal again, and so learns of a failure.
+                try? log.sealIfNeeded()
             }
             if let due = zeroingAt, due <= .now() { zeroingAt = zeroStep(dueAt: due) }
         }
