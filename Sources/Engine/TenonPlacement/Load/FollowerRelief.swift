@@ -13,6 +13,13 @@ struct FollowerRelief {
     /// The ratio between the work of two nodes from which a follower moves, in percent.
     private static let unevenPercent = 125
 
+    /// Returns the nodes that may give a follower away.
+    static func fullNodes(of planner: Planner, _ history: MoveHistory) -> [Int] {
+        planner.nodes.indices.filter {
+            history.load.processors.isFull(planner.nodes[$0].id, for: fullMin)
+        }
+    }
+
     private let busy: [Busy]
     /// The rates of each node's voters, after all moves that are under way. Leaders count twice.
     private var work: [Int]
@@ -30,10 +37,9 @@ struct FollowerRelief {
     }
 
     /// Begins at most one move, from the full node that has most work.
-    func run(_ planner: inout Planner, _ history: inout MoveHistory, now: Instant) {
-        let full = work.indices.filter {
-            history.load.processors.isFull(planner.nodes[$0].id, for: Self.fullMin)
-        }
+    func relieve(
+        _ full: [Int], _ planner: inout Planner, _ history: inout MoveHistory, now: Instant
+    ) {
         guard let from = full.max(by: { work[$0] < work[$1] }) else { return }
         let leaving = planner.nodes[from].id
         let receivers = planner.ableToTake.filter {

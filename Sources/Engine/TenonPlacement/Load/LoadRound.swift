@@ -54,11 +54,15 @@ struct LoadRound {
         if history.loadSteps.note(isUneven: !uneven.isEmpty, now: now) {
             for node in uneven.prefix(Placement.transfersMax) { relieve(node) }
         }
-        guard !rates.isEmpty, history.loadSteps.isResting(now: now) else { return }
-        let busy = led.flatMap { $0.prefix(LoadRound.examinedMax) }.map {
-            ($0.place, $0.entry.rate)
-        }
-        FollowerRelief(of: busy, ledRates: rates, planner).run(&planner, &history, now: now)
+        if !rates.isEmpty, history.loadSteps.isResting(now: now) { moveFollower() }
+    }
+
+    private mutating func moveFollower() {
+        let full = FollowerRelief.fullNodes(of: planner, history)
+        guard !full.isEmpty else { return }
+        let busy = led.flatMap { $0.prefix(LoadRound.examinedMax) }
+        FollowerRelief(of: busy.map { ($0.place, $0.entry.rate) }, ledRates: rates, planner)
+            .relieve(full, &planner, &history, now: now)
     }
 
     private mutating func sumLoads() {
