@@ -168,7 +168,7 @@ class Receipts(Requests):
 
     def test_no_other_step_writes_the_key_of_a_receipt(self) -> None:
         receipt = self.receipt("1", result="1")
-        for step in {"op": "put", "value": "mine"}, {"op": "adjust", "amount": 1}, {"op": "delete"}:
+        for step in {"op": "put", "value": "mine"}, {"op": "adjust", "amount": 1}, {"op": "delete"}, receipt:
             for steps in [step | {"key": self.name}, receipt], [receipt, step | {"key": self.name}]:
                 self.refused("invalid", "txn", then=steps)
         self.assertFalse(self.op("get", key=self.name)["found"])
@@ -558,6 +558,14 @@ class Pipe(Receipts, Tables, Queues):
         answer = json.loads(pipe.stdout.readline())
         self.idle.put(pipe)
         return answer
+
+    def test_a_full_output_does_not_deny_a_write(self) -> None:
+        line = json.dumps({"op": "put", "key": self.name, "value": "1"})
+        with open("/dev/full", "w") as full:
+            pipe = subprocess.run(
+                self.cluster.command("pipe"), env=self.cluster.environment,
+                input=line, stdout=full, stderr=subprocess.PIPE, text=True, check=False)
+        self.assertEqual((pipe.returncode, self.op("get", key=self.name)["value"]), (3, "1"))
 
     def test_a_closed_output_that_stops_requests_is_no_success(self) -> None:
         line = json.dumps({"op": "put", "key": self.name, "value": "1", "wait": True}) + "\n"

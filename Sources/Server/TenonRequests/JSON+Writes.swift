@@ -52,10 +52,10 @@ extension JSON {
     func transaction() throws(InputError) -> JSONRequest.Work {
         var conditions = try list("if").map { item throws(InputError) in try item.keyCondition() }
         var absentKeys = Set(conditions.lazy.filter { $0.condition == .absent }.map(\.key))
-        var receiptKeys = Set<Bytes>()
+        var receiptKeys: [Bytes] = []
         for step in try list("then") where step["op"] == "receipt" {
             let key = try step.bytesNeeded("key")
-            receiptKeys.insert(key)
+            receiptKeys.append(key)
             guard absentKeys.insert(key).inserted else { continue }
             conditions.append(KeyCondition(key: key, condition: .absent))
         }
@@ -64,10 +64,8 @@ extension JSON {
         }
         let scanned = try ranges("scanned")
         let then = try steps("then")
-        for step in try list("then") where !receiptKeys.isEmpty && step["op"] != "receipt" {
-            guard step["op"] != "get", let key = try step.bytes("key"), receiptKeys.contains(key)
-            else { continue }
-            return .refused(BusinessRequest.collision(at: key))
+        if let collision = BusinessRequest.collision(among: then.spelt, on: receiptKeys) {
+            return .refused(collision)
         }
         let otherwise = try steps("else")
         let explains = try flag("explain")

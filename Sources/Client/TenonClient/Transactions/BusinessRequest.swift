@@ -34,12 +34,24 @@ package struct BusinessRequest: Sendable {
             canonical.flatMap { $0 == json ? nil : Base64.encode($0.sha256) } ?? digest
     }
 
-    /// Returns the refusal of a transaction that writes its own business key.
-    package static func collision(at key: Bytes) -> TenonError {
-        TenonError(
-            .invalid, .notApplied,
-            "the transaction writes its business key, which holds the receipt: use two keys"
-        ).naming(key)
+    /// Returns a refusal if a business key has a further write beside its receipt.
+    ///
+    /// - Parameter steps: all steps of a transaction, with its receipts.
+    package static func collision(among steps: [Operation], on keys: [Bytes]) -> TenonError? {
+        guard !keys.isEmpty else { return nil }
+        let keys = Set(keys)
+        var written = Set<Bytes>()
+        for step in steps {
+            if case .get = step { continue }
+            guard let key = step.key, keys.contains(key), !written.insert(key).inserted else {
+                continue
+            }
+            return TenonError(
+                .invalid, .notApplied,
+                "the transaction writes its business key, which holds the receipt: use two keys"
+            ).naming(key)
+        }
+        return nil
     }
 
     /// Returns the receipt of a success.

@@ -112,10 +112,10 @@ private struct RunOnce<Result: Codable> {
                 return try answer(in: stored.bytes)
             }
             let answer = try await decide(tx)
-            if tx.view.writes.contains(where: { $0.key == request.key }) {
-                throw BusinessRequest.collision(at: request.key)
-            }
             tx.put(request.key, try receipt(of: answer), expiresIn: lifetime)
+            if let collision = BusinessRequest.collision(among: tx.view.writes, on: [request.key]) {
+                throw collision
+            }
             return answer
         }
         switch first.result {

@@ -54,6 +54,9 @@ struct Pipe: AsyncParsableCommand {
                 throw Exit.unknown.reporting(
                     "the output is closed or full, so only some requests have run: read all "
                         + "answers, or send them to /dev/null")
+            } catch OutputFailure.failed(let reason) {
+                throw Exit.unknown.reporting(
+                    "cannot write to standard output: \(reason); the requests may have run")
             }
         }
     }
