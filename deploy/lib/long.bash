@@ -106,6 +106,7 @@ long_mutants() { step "look for mutants that no test notices" Tests/Mutants/run;
 long_sweep() {
     build_checked
     step "replay all known failures" replay 1
+    step "plant all faults" plant_faults 1
     step "sweep all scenarios" sweep 9999 --minutes 10
     step "sweep combinations for longer" sweep 9999 --minutes 10 --scenario combined
     step "sweep orders beside sick nodes" sweep 9999 --minutes 10 --scenario placement
