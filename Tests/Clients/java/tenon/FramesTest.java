@@ -127,12 +127,14 @@ final class FramesTest {
 
   @Test void cancelledFuturesFreeTheirPlaces() throws InterruptedException {
     connectAndHold();
-    for (int count = 0; count < 2 * Stages.FUTURES_MAX; count++) {
+    for (int count = 0; count < 10; count++) {
       var read = keys.async().get("a");
       first.held.take();
       assertTrue(read.cancel(true));
     }
-    assertEquals(List.of(), threads("tenon-call"));
+    Stages stages = keys.calls.transport().workers.stages;
+    for (int count = 0; count < Stages.FUTURES_MAX; count++) await(stages::reserve);
+    assertFalse(stages.reserve());
   }
 
   @Test void aStageCanWaitForAnotherFuture() throws InterruptedException {
