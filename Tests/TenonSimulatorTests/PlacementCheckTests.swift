@@ -85,6 +85,26 @@ import Testing
         #expect(moves.overdue(workingSince: .zero, now: late) == nil)
     }
 
+    @Test mutating func `only the copy of older entries gives a move more time`() {
+        let members = (1...4).map { Member(replica: ReplicaID($0), node: NodeID(UInt32($0))) }
+        var moving = TabletDescriptor(
+            id: tablet, keyspace: .default, generation: .first, lower: "", upper: nil,
+            voters: Array(members[..<3]))
+        moving.target = Array(members[1...])
+        directory.tablets = [moving]
+        var moves = OpenMoves()
+        moves.take(directory, now: .zero)
+        // The voters have 20 entries at first. The new voter stands still, and later only follows.
+        let ends: [(voters: UInt64, new: UInt64)] = [(20, 0), (20, 9), (20, 9), (30, 30), (40, 40)]
+        var areOverdue: [Bool] = []
+        for (step, end) in ends.enumerated() {
+            let now = Instant.zero + OpenMoves.patience * step
+            moves.excuseCopies(end: { LogIndex($1 == NodeID(4) ? end.new : end.voters) }, now: now)
+            areOverdue.append(moves.overdue(workingSince: .zero, now: now) != nil)
+        }
+        #expect(areOverdue == [false, false, true, false, true])
+    }
+
     @Test mutating func `a merge must keep the promised level`() throws {
         directory.keyspaces[0].policy.survive = .city
         let promise = try #require(TabletPromise(of: .default, in: directory))

@@ -7,6 +7,8 @@ struct OpenMoves {
         var voters: [Member]
         var since: Instant
         var patience = OpenMoves.patience
+        /// The end of the voters' log when the move was first seen, and of the new voters' log now.
+        var copy: (goal: LogIndex, reached: LogIndex)?
     }
 
     /// The time for which a tablet may wait without an obstacle, while the directory works.
@@ -55,6 +57,21 @@ struct OpenMoves {
         for (tablet, _) in open where !tablet.target.isEmpty {
             guard !canWrite(tablet.voters.isEmpty ? tablet.target : tablet.voters) else { continue }
             waits[tablet.id]?.since = now
+        }
+    }
+
+    /// Restarts the wait of the moves whose new voters have got further entries from before the
+    /// move. On a narrow line, these entries can take any time.
+    ///
+    /// - Parameter end: returns the last index of a tablet's log on a node; zero if it has none.
+    mutating func excuseCopies(end: (TabletID, NodeID) -> LogIndex, now: Instant) {
+        for (tablet, _) in open {
+            let coming = tablet.target.filter { !tablet.voters.contains($0) }
+            guard let reached = coming.map({ end(tablet.id, $0.node) }).min() else { continue }
+            let newest = tablet.voters.map { end(tablet.id, $0.node) }.max() ?? .zero
+            let copy = waits[tablet.id]?.copy ?? (newest, reached)
+            if reached > copy.reached, copy.reached < copy.goal { waits[tablet.id]?.since = now }
+            waits[tablet.id]?.copy = (copy.goal, max(reached, copy.reached))
         }
     }
 

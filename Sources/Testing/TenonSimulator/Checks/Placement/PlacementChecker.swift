@@ -76,6 +76,7 @@ final class PlacementChecker {
         guard let directory = versions.last?.directory else { return }
         machines.look(at: cluster, directory)
         moves.excuse(unless: { machines.canWrite($0, in: cluster) }, now: cluster.now)
+        moves.excuseCopies(end: logEnd, now: cluster.now)
         for node in cluster.hosts.compactMap(\.node) {
             let merging = node.probeMerges.flatMap { [$0.plan.source, $0.plan.receiver] }
             for id in merging.map(\.tablet) + node.probeSplits.map(\.tablet) {
@@ -87,6 +88,13 @@ final class PlacementChecker {
         if let work = moves.overdue(workingSince: working.since, now: cluster.now) {
             checker.fail(.movesEnd, work)
         }
+    }
+
+    private func logEnd(of tablet: TabletID, on id: NodeID) -> LogIndex {
+        guard let node = cluster.host(of: id)?.node,
+            let place = (0..<node.probeCount).first(where: { node.probeID($0) == tablet })
+        else { return .zero }
+        return node.probe(place).last
     }
 
     /// Returns the term of the directory's leader; nil if a fault may keep it from writing.
