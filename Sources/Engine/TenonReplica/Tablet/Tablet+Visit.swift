@@ -168,6 +168,8 @@ extension Tablet {
         // have applied the no-op.
         if isDraftDue { closeEntry(at: time, into: &output) }
         if raft.hasReady { output.wantsTurn = true }
+        // The end of a transaction can continue a split, which may want another flush.
+        if isFlushDue { agenda.hasChores = true }
         guard hasChores else { return }
         startStoreWork(now: now, into: &output)
         continueContentDigest(into: &output)
