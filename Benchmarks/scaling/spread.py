@@ -21,7 +21,7 @@ KEYSPACE = "spread"
 # Nine nodes and their client must fit on two cores.
 NODE_CORES = 0.1
 # The seconds without a split or a move after which the tablets count as placed, and the longest wait.
-STEADY_SECONDS, SPREAD_SECONDS_MAX = 20, 180
+STEADY_SECONDS, SPREAD_SECONDS_MAX = 20, 300
 # A node reads its quota only every ten seconds, and must then be full for ten before a first split.
 SPREAD_SECONDS_MIN = 40
 
@@ -42,8 +42,11 @@ def turn(subject: Subject, seconds: float) -> Any:
 
 
 def placement(subject: Subject) -> object:
-    """Returns a value that changes with each split, and with each move of a leader or a follower."""
-    return subject.new_leaders(), [tablet["voters"] for tablet in subject.tablets(KEYSPACE)]
+    """Returns a value that changes with each split, and during each move of a leader or a follower."""
+    tablets = subject.tablets(KEYSPACE)
+    if any(tablet["learners"] for tablet in tablets):
+        return object()
+    return subject.new_leaders(), [tablet["voters"] for tablet in tablets]
 
 
 def run_until_steady(subject: Subject) -> float:

@@ -7,8 +7,8 @@ import Testing
 /// By default, load splits a tablet only if that buys processor time (Rule D1).
 struct LoadGainTests {
     /// Returns a cluster whose clients send more than any number of its nodes can serve.
-    private func flooded(nodes: UInt32, followerPercent: Int) -> LoadModel {
-        var model = LoadModel(nodeCount: nodes)
+    private func flooded(nodes: UInt32, followerPercent: Int, seed: UInt64 = 1) -> LoadModel {
+        var model = LoadModel(nodeCount: nodes, seed: seed)
         (model.isAutomatic, model.followerPercent) = (true, followerPercent)
         (model.rate, model.capacity) = (1_000_000, 20_000)
         return model
@@ -20,15 +20,64 @@ struct LoadGainTests {
         return model.placement.tablets.count > 1
     }
 
-    @Test(.needs(.optimisedEngine))
-    func `nine nodes come to serve twice the puts of three, and then stay`() {
-        var model = flooded(nodes: 9, followerPercent: 70)
+    /// Returns the nodes of all voters, with repetitions.
+    private func voters(_ model: LoadModel) -> [NodeID] {
+        model.placement.tablets.flatMap(\.voters).map(\.node).sorted()
+    }
+
+    @Test(
+        .needs(.optimisedEngine), arguments: [6, 9, 12] as [UInt32], 1...3 as ClosedRange<UInt64>)
+    func `puts get one tablet for each three nodes, and then stay`(nodes: UInt32, seed: UInt64) {
+        var model = flooded(nodes: nodes, followerPercent: 65, seed: seed)
         model.batchCount = 16
-        model.run(seconds: 45)
-        let (served, steps, tablets) = (model.served, model.steps, model.placement.tablets.count)
-        #expect(served >= 5 * model.capacity / 2 && tablets <= 18)
-        model.run(seconds: 10)
+        model.run(seconds: 35)
+        let steps = model.steps
+        #expect(voters(model) == model.placement.nodes.map(\.id))
+        #expect(model.served * 3 >= model.capacity * Int(nodes) * 5 / 6)
+        model.run(seconds: 25)
         #expect(model.steps == steps)
+    }
+
+    @Test(.needs(.optimisedEngine), arguments: [(4, 65), (5, 65), (8, 65), (9, 20), (9, 0)])
+    func `cheap followers and further nodes still get leaders`(nodes: Int, followerPercent: Int) {
+        var model = flooded(nodes: UInt32(nodes), followerPercent: followerPercent)
+        model.run(seconds: 60)
+        #expect(model.loads.allSatisfy { $0 > 0 }, "\(model.loads)")
+    }
+
+    @Test(.needs(.optimisedEngine))
+    func `the voters of a part stay in different cities`() throws {
+        let nodes = try (0..<9).map { (place: UInt32) in
+            Placement.Node(
+                id: NodeID(place + 1), locality: try Locality(parsing: "city=c\(place % 3)"))
+        }
+        var model = LoadModel(nodes: nodes)
+        (model.isAutomatic, model.followerPercent) = (true, 65)
+        (model.rate, model.capacity) = (1_000_000, 20_000)
+        model.run(seconds: 35)
+        #expect(voters(model) == nodes.map(\.id))
+        for tablet in model.placement.tablets {
+            #expect(Set(tablet.voters.map { $0.node.rawValue % 3 }).count == 3)
+        }
+    }
+
+    @Test(.needs(.optimisedEngine))
+    func `tablets leave their common nodes only if these are full`() {
+        func copies(capacity: Int) -> Int {
+            var model = flooded(nodes: 6, followerPercent: 65)
+            (model.rate, model.capacity) = (20_000, capacity)
+            model.addTablets(at: [32_768, 65_536, 65_537])
+            for place in 2...3 {
+                model.placement.tablets[place].voters = (4...6).map {
+                    Member(replica: ReplicaID($0), node: NodeID(UInt32($0)))
+                }
+                model.placement.tablets[place].leader = NodeID(4)
+            }
+            model.run(seconds: 10)
+            let busy = model.placement.tablets.prefix(2).flatMap(\.voters)
+            return Set(busy.map(\.node)).count - 3
+        }
+        #expect([copies(capacity: 15_000), copies(capacity: 40_000)] == [3, 0])
     }
 
     /// Returns a cluster in which two nodes follow all six busy tablets. Ten idle tablets give each
@@ -135,6 +184,9 @@ struct LoadGainTests {
                 let tests = LoadGainTests()
                 let isSplit = tests.splits(tests.flooded(nodes: 3, followerPercent: 70))
                 precondition(isSplit, "the planted fault is not found")
+                var nine = tests.flooded(nodes: 9, followerPercent: 65)
+                nine.run(seconds: 35)
+                precondition(nine.placement.tablets.count > 3, "no further split is found")
             }
         }
     #endif

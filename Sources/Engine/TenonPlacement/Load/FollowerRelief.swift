@@ -27,13 +27,7 @@ struct FollowerRelief {
     /// - Parameter ledRates: the rate that each node leads.
     init(of busy: [Busy], ledRates: [Int], _ planner: Planner) {
         self.busy = busy
-        work = ledRates
-        for (place, rate) in busy {
-            let tablet = planner.tablets[place]
-            for node in planner.places(tablet.target.isEmpty ? tablet.voters : tablet.target) {
-                work[node] += rate
-            }
-        }
+        work = zip(ledRates, planner.votedRates(of: busy)).map(+)
     }
 
     /// Begins at most one move, from the full node that has most work.
@@ -42,10 +36,8 @@ struct FollowerRelief {
     ) {
         guard let from = full.max(by: { work[$0] < work[$1] }) else { return }
         let leaving = planner.nodes[from].id
-        let receivers = planner.ableToTake.filter {
-            let node = planner.nodes[$0]
-            return work[from] * 100 > work[$0] * Self.unevenPercent && !node.isWitness
-                && node.health.takesLoad && history.takesLoad(node.id)
+        let receivers = planner.receivers(history).filter {
+            work[from] * 100 > work[$0] * Self.unevenPercent
         }
         let followed = busy.filter { place, rate in
             let tablet = planner.tablets[place]
@@ -68,6 +60,22 @@ struct FollowerRelief {
 }
 
 extension Planner {
+    /// Returns the rates of each node's voters, after all moves that are under way.
+    func votedRates(of busy: [FollowerRelief.Busy]) -> [Int] {
+        var rates = nodes.map { _ in 0 }
+        for (place, rate) in busy {
+            for node in places(tablets[place].wanted) { rates[node] += rate }
+        }
+        return rates
+    }
+
+    /// Returns the nodes that may get a voter of a busy tablet.
+    func receivers(_ history: MoveHistory) -> [Int] {
+        ableToTake.filter {
+            !nodes[$0].isWitness && nodes[$0].health.takesLoad && history.takesLoad(nodes[$0].id)
+        }
+    }
+
     /// Returns the voters that a replica on the node `to` can replace without harm to the policy.
     mutating func replaceableVoters(of tablet: Placement.Tablet, by to: Int) -> [Int] {
         let (view, voters) = (view(of: tablet), places(tablet.voters))

@@ -21,6 +21,9 @@ package struct LoadReport: Hashable, Sendable {
 
         /// The share of the requests on the less busy side.
         var smallerPercent: Int { min(percentBelow, 100 - percentBelow) }
+
+        /// Returns the rate of the less busy side, if the whole tablet has `rate`.
+        func smallerPart(of rate: Int) -> Int { rate * smallerPercent / 100 }
     }
 
     /// Another tablet that takes part in the transactions of a tablet.

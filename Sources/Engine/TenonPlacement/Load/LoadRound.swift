@@ -4,6 +4,7 @@ import TenonCore
 ///
 /// The load of a node is the sum of the tablets that it leads. A busy node gives a tablet to the
 /// idlest node that the tablet's policy allows. If no tablet fits there, the directory splits one.
+/// Before that, ``GroupSpread`` uses whole sets of free nodes.
 struct LoadRound {
     /// The number of nodes, and of each node's tablets, that a search examines, busiest first.
     private static let examinedMax = 32
@@ -32,6 +33,10 @@ struct LoadRound {
     private var rates: [Int] = []
     /// The tablets of each node that have load, busiest first.
     private var led: [[(place: Int, entry: LoadBook.Entry)]] = []
+    /// Nil while the cluster is not busy.
+    private var groups: GroupSpread?
+    /// The tablets for which ``groups`` has a step, now or soon.
+    private var spreading: Set<Int> = []
 
     init(_ planner: Planner, _ history: MoveHistory, now: Instant) {
         self.planner = planner
@@ -48,7 +53,11 @@ struct LoadRound {
         guard history.loadSteps.beginSearch(now: now) else { return }
         history.load.expire(now: now)
         history.loadSteps.expire(isBusy: history.load.isBusy, now: now)
-        if history.load.isBusy, !isPlanted(.loadIgnored) { sumLoads() }
+        if history.load.isBusy, !isPlanted(.loadIgnored) {
+            sumLoads()
+            noteFollowers()
+            spreadGroups()
+        }
         let busiestFirst = rates.indices.sorted { (rates[$1], $0) < (rates[$0], $1) }
         let uneven = busiestFirst.prefix(LoadRound.examinedMax).filter { !reliefs(of: $0).isEmpty }
         if history.loadSteps.note(isUneven: !uneven.isEmpty, now: now) {
@@ -57,11 +66,15 @@ struct LoadRound {
         if !rates.isEmpty, history.loadSteps.isResting(now: now) { moveFollower() }
     }
 
+    /// The busiest tablets of each node.
+    private var busy: [FollowerRelief.Busy] {
+        led.flatMap { $0.prefix(LoadRound.examinedMax) }.map { ($0.place, $0.entry.rate) }
+    }
+
     private mutating func moveFollower() {
         let full = FollowerRelief.fullNodes(of: planner, history)
-        guard !full.isEmpty else { return }
-        let busy = led.flatMap { $0.prefix(LoadRound.examinedMax) }
-        FollowerRelief(of: busy.map { ($0.place, $0.entry.rate) }, ledRates: rates, planner)
+        guard !full.isEmpty, spreading.isEmpty else { return }
+        FollowerRelief(of: busy, ledRates: rates, planner)
             .relieve(full, &planner, &history, now: now)
     }
 
@@ -77,6 +90,51 @@ struct LoadRound {
             if history.load.isPlacedByLoad(tablet.id, now: now) { led[node].append((place, entry)) }
         }
         for node in led.indices { led[node].sort { $0.entry.rate > $1.entry.rate } }
+    }
+
+    // MARK: Busy followers
+
+    private mutating func noteFollowers() {
+        let (nodes, processors) = (planner.nodes, history.load.processors)
+        for (place, rate) in busy where rate >= history.load.partRateMin {
+            let tablet = planner.tablets[place]
+            let followers = planner.places(tablet.voters.filter { !$0.isWitness })
+                .filter { rates[$0] * 8 < rate }
+            history.loadSteps.followers.note(
+                tablet, leader: processors.busyPercent(of: tablet.leader),
+                followers: followers.map { processors.busyPercent(of: nodes[$0].id) }, now: now)
+        }
+    }
+
+    private mutating func spreadGroups() {
+        var spread = GroupSpread(of: busy, planner, history.loadSteps.followers)
+        for busy in spread.tablets {
+            let tablet = planner.tablets[busy.place]
+            guard let step = spread.step(for: busy, &planner, history) else { continue }
+            let isReady = isFree(busy.place) && history.loadSteps.isSettled(now: now)
+            switch step {
+            case .exchange(let leaving, let to):
+                guard isReady, planner.hasTurn(tablet, to: [to]) else { break }
+                planner.exchange(busy.place, planner.nodes[leaving].id, for: to)
+                history.loadSteps.followers.noteMove(of: tablet.id, now: now)
+            case .split(let rate):
+                // Without a cut that pays, a tablet keeps its other steps.
+                guard let cut = cut(of: busy.place, near: rate, where: { $0 * 2 >= rate }) else {
+                    continue
+                }
+                guard isReady, history.loadSteps.followers.isSettled(now: now) else { break }
+                split(busy.place, at: cut)
+                history.loadSteps.followers.noteSplit(now: now)
+            case .wait: break
+            }
+            spreading.insert(busy.place)
+            history.loadSteps.placesFollowers = true
+        }
+        // Other steps would use up the free nodes that the next set needs.
+        if history.loadSteps.followers.isSpreading(now: now) {
+            spreading.formUnion(spread.tablets.map(\.place))
+        }
+        groups = spread
     }
 
     // MARK: The policy
@@ -162,7 +220,7 @@ struct LoadRound {
     }
 
     private func isFree(_ place: Int) -> Bool {
-        !planner.isHandled[place] && !planner.tablets[place].isHeld
+        !planner.isHandled[place] && !planner.tablets[place].isHeld && !spreading.contains(place)
     }
 
     // MARK: Splits
@@ -184,28 +242,43 @@ struct LoadRound {
         guard shares >= 2 || !isReceiverFull || whole.loadSplits == .unconditional else {
             return false
         }
-        let wanted = shares >= 2 ? rate * (shares / 2) / shares : relief.gap / 2
-        func smallerPart(_ cut: LoadReport.Cut) -> Int { rate * cut.smallerPercent / 100 }
-        let peers = possibleLeaders(of: whole)
-        let gain = LoadSplitGain(
-            of: whole, leader: planner.nodes[from].id, peers: peers.map { planner.nodes[$0].id },
-            history.load.processors)
-        let cuts = relief.entry.latest.cuts.filter {
-            smallerPart($0) >= history.load.partRateMin && relief.fits(smallerPart($0))
-                && gain.pays($0)
+        if whole.loadSplits != .unconditional, !isPlanted(.loadSplitsWithoutGain) {
+            let peers = possibleLeaders(of: whole)
+            if groups?.isSpread(relief.place, among: peers, planner) == true { return false }
         }
-        guard
-            let cut = cuts.min(by: { abs(smallerPart($0) - wanted) < abs(smallerPart($1) - wanted) }
-            )
-        else { return false }
-        let tablet = relief.entry.latest
+        let wanted = shares >= 2 ? rate * (shares / 2) / shares : relief.gap / 2
+        guard let cut = cut(of: relief.place, near: wanted, where: relief.fits) else {
+            return false
+        }
+        split(relief.place, at: cut)
+        // No other node should cut a part for the same idle node.
+        rates[from] -= cut.smallerPart(of: rate)
+        rates[relief.to] += cut.smallerPart(of: rate)
+        return true
+    }
+
+    /// Returns the cut that pays, and whose smaller part comes closest to the rate `wanted`.
+    private mutating func cut(of place: Int, near wanted: Int, where fits: (Int) -> Bool)
+        -> LoadReport.Cut?
+    {
+        let whole = planner.tablets[place]
+        guard let entry = history.load[whole.id] else { return nil }
+        let gain = LoadSplitGain(
+            of: whole, leader: entry.node,
+            peers: possibleLeaders(of: whole).map { planner.nodes[$0].id }, history.load.processors)
+        let (rate, partRateMin) = (entry.rate, history.load.partRateMin)
+        func miss(_ cut: LoadReport.Cut) -> Int { abs(cut.smallerPart(of: rate) - wanted) }
+        return entry.latest.cuts.filter {
+            let part = $0.smallerPart(of: rate)
+            return part >= partRateMin && fits(part) && gain.pays($0)
+        }.min { miss($0) < miss($1) }
+    }
+
+    private mutating func split(_ place: Int, at cut: LoadReport.Cut) {
+        guard let tablet = history.load[planner.tablets[place].id]?.latest else { return }
         history.loadSteps.want(
             LoadSplit(tablet: tablet.id, generation: tablet.generation, cut: cut))
-        planner.isHandled[relief.place] = true
-        // No other node should cut a part for the same idle node.
-        rates[from] -= smallerPart(cut)
-        rates[relief.to] += smallerPart(cut)
-        return true
+        planner.isHandled[place] = true
     }
 
     // MARK: Moves

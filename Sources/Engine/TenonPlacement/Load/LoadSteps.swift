@@ -14,7 +14,7 @@ package struct LoadSteps: Sendable {
     /// The ``patience`` of a server.
     package static let standardPatience = TimeSpan.seconds(5)
     /// The time after a step within which the reports show its effect.
-    private static let settling = TimeSpan.seconds(3)
+    static let settling = TimeSpan.seconds(3)
     /// The time between two searches for steps.
     private static let searchInterval = TimeSpan.milliseconds(250)
     /// The largest number of moves of a tablet within ``MoveHistory/window``.
@@ -35,9 +35,10 @@ package struct LoadSteps: Sendable {
 
     /// The time for which the load must be uneven before the first step.
     package var patience = standardPatience
-    /// Whether a follower has moved for the present load. The balance of counts then leaves all
+    /// Whether the present load decides where followers are. The balance of counts then leaves all
     /// voters of busy tablets alone, because it would move one back.
-    private(set) var placesFollowers = false
+    var placesFollowers = false
+    var followers = FollowerBook()
     private var moves: [TabletID: Move] = [:]
     /// The starts of each tablet's moves within ``MoveHistory/window``.
     private var starts: [TabletID: [Instant]] = [:]
@@ -83,6 +84,7 @@ package struct LoadSteps: Sendable {
     /// - Parameter isBusy: whether the cluster still has load.
     mutating func expire(isBusy: Bool, now: Instant) {
         if !isBusy { placesFollowers = false }
+        followers.expire(now: now)
         // The tablet of such a move no longer exists.
         moves = moves.filter { now < $0.value.deadline + MoveHistory.window }
         starts = starts.mapValues { $0.filter { now < $0 + MoveHistory.window } }

@@ -1,0 +1,59 @@
+import TenonCore
+
+/// The tablets whose followers have lately had much work, and their moves to free nodes.
+struct FollowerBook: Sendable {
+    /// The work of followers from which they count as busy, in percent of their leader's work.
+    /// Among three such voters, even leaders would not gain the half that a split must promise.
+    private static let busyPercentMin = 50
+    /// The time for which followers count as busy. It outlasts a stall of their leader.
+    private static let memory = TimeSpan.seconds(20)
+    /// The time after a step within which the next one is expected.
+    private static let pause = TimeSpan.seconds(10)
+    /// How often a tablet may replace all its voters within ``MoveHistory/window``.
+    private static let replacementsMax = 2
+
+    private var busyUntil: [TabletID: Instant] = [:]
+    /// The starts of each tablet's moves within ``MoveHistory/window``.
+    private var starts: [TabletID: [Instant]] = [:]
+    /// The last time at which such a tablet was split, or on its way; nil before the first step.
+    private var lastStep: Instant?
+
+    /// Notes the busy shares of a tablet's leader, and of its followers that lead no load.
+    mutating func note(_ tablet: Placement.Tablet, leader: Int, followers: [Int], now: Instant) {
+        let isBusy =
+            leader >= LoadReport.workingPercent && !followers.isEmpty
+            && followers.reduce(0, +) * 100 >= leader * followers.count * Self.busyPercentMin
+        if isBusy { busyUntil[tablet.id] = now + Self.memory }
+        if !tablet.isSettled, starts[tablet.id] != nil { lastStep = now }
+    }
+
+    /// Notes that a tablet is split for a set of free nodes.
+    mutating func noteSplit(now: Instant) { lastStep = now }
+
+    /// Notes that a voter of a tablet moves to a free node.
+    mutating func noteMove(of tablet: TabletID, now: Instant) {
+        starts[tablet, default: []].append(now)
+        lastStep = now
+    }
+
+    /// Forgets the shares and the moves that no longer count.
+    mutating func expire(now: Instant) {
+        // A leader that sends a copy has little time for writes, so its followers seem idle.
+        if !isSpreading(now: now) { busyUntil = busyUntil.filter { now < $0.value } }
+        starts = starts.mapValues { $0.filter { now < $0 + MoveHistory.window } }
+            .filter { !$0.value.isEmpty }
+    }
+
+    func hasBusyFollowers(_ tablet: TabletID) -> Bool { busyUntil[tablet] != nil }
+
+    /// Whether the reports show the effect of all steps.
+    func isSettled(now: Instant) -> Bool { lastStep.map { now >= $0 + LoadSteps.settling } ?? true }
+
+    /// Whether tablets are on their way to free nodes, or have just been.
+    func isSpreading(now: Instant) -> Bool { lastStep.map { now < $0 + Self.pause } ?? false }
+
+    /// Whether a tablet has moves to free nodes left.
+    func mayMove(_ tablet: Placement.Tablet) -> Bool {
+        starts[tablet.id, default: []].count < Self.replacementsMax * tablet.voters.count
+    }
+}
