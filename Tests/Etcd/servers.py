@@ -13,7 +13,7 @@ import unittest
 
 import commands
 from cluster import Cluster, request
-from commands import free_port, run
+from commands import PATIENCE, free_port, run
 
 GATEWAY = os.environ["TENON_GATEWAY_BINARY"]
 
@@ -25,7 +25,8 @@ def eventually(what, find):
 
 
 def fetch(port, path, body=None):
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
+    # The limit only ends a call that hangs, and leaves `eventually` time for another one.
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE * 2 / 3)
     answer = request(connection, "GET" if body is None else "POST", path, body)
     text = answer.body.decode()
     if answer.status != 200:
