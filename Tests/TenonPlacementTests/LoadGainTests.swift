@@ -61,23 +61,47 @@ struct LoadGainTests {
         }
     }
 
+    /// Returns a cluster of six nodes. Two busy tablets have the first three, and idle ones the rest.
+    private func withCommonNodes(capacity: Int) -> LoadModel {
+        var model = flooded(nodes: 6, followerPercent: 65)
+        (model.rate, model.capacity) = (20_000, capacity)
+        model.addTablets(at: [32_768, 65_536, 65_537])
+        for place in 2...3 { model.placeTablet(place, on: [4, 5, 6]) }
+        return model
+    }
+
     @Test(.needs(.optimisedEngine))
-    func `tablets leave their common nodes only if these are full`() {
-        func copies(capacity: Int) -> Int {
-            var model = flooded(nodes: 6, followerPercent: 65)
-            (model.rate, model.capacity) = (20_000, capacity)
-            model.addTablets(at: [32_768, 65_536, 65_537])
-            for place in 2...3 {
-                model.placement.tablets[place].voters = (4...6).map {
-                    Member(replica: ReplicaID($0), node: NodeID(UInt32($0)))
-                }
-                model.placement.tablets[place].leader = NodeID(4)
-            }
-            model.run(seconds: 10)
-            let busy = model.placement.tablets.prefix(2).flatMap(\.voters)
-            return Set(busy.map(\.node)).count - 3
+    func `tablets leave their common nodes only if one is full for ten seconds`() {
+        func nodes(capacity: Int, seconds: Int) -> Int {
+            var model = withCommonNodes(capacity: capacity)
+            for place in 0...1 { model.placement.tablets[place].leader = NodeID(UInt32(place) + 1) }
+            model.isSplittable = false
+            model.run(seconds: seconds)
+            return Set(model.placement.tablets.prefix(2).flatMap(\.voters).map(\.node)).count
         }
-        #expect([copies(capacity: 15_000), copies(capacity: 40_000)] == [3, 0])
+        #expect(nodes(capacity: 15_000, seconds: 20) == 6)
+        #expect(nodes(capacity: 15_000, seconds: 9) == 3)
+        #expect(nodes(capacity: 40_000, seconds: 20) == 3)
+    }
+
+    @Test(.needs(.optimisedEngine))
+    func `a hot key keeps no other tablet from the free nodes`() {
+        var model = flooded(nodes: 9, followerPercent: 65)
+        model.key = { $0 < 36_000 ? 0 : $0 }
+        model.addTablets(at: [1])
+        model.placeTablet(1, on: [4, 5, 6])
+        model.run(seconds: 30)
+        #expect(model.placement.tablets.count > 2)
+    }
+
+    @Test(.needs(.optimisedEngine))
+    func `a steady load that fills no node leaves its followers to the rebalancer`() {
+        var model = flooded(nodes: 6, followerPercent: 65)
+        (model.rate, model.capacity, model.isSplittable) = (20_000, 40_000, false)
+        model.addTablets(at: [16_384, 32_768, 49_152])
+        model.run(seconds: 30)
+        let counts = model.placement.nodes.map { node in voters(model).count { $0 == node.id } }
+        #expect(counts == [2, 2, 2, 2, 2, 2])
     }
 
     /// Returns a cluster in which two nodes follow all six busy tablets. Ten idle tablets give each
@@ -88,10 +112,7 @@ struct LoadGainTests {
         model.addTablets(at: (1...5).map { $0 * 65_536 / 6 } + (65_536..<65_546))
         for place in 0..<16 {
             let nodes = place < 6 ? [place + 3, 1, 2] : (0..<3).map { (place * 3 + $0) % 6 + 3 }
-            model.placement.tablets[place].voters = nodes.enumerated().map {
-                Member(replica: ReplicaID(UInt64($0) + 1), node: NodeID(UInt32($1)))
-            }
-            model.placement.tablets[place].leader = NodeID(UInt32(nodes[0]))
+            model.placeTablet(place, on: nodes)
         }
         model.run(seconds: 20)
         return model

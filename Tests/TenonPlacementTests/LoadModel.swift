@@ -24,6 +24,8 @@ struct LoadModel {
     var followerPercent = 0
     /// Whether the directory allows only the splits that buy processor time.
     var isAutomatic = false
+    /// Whether the directory allows any split.
+    var isSplittable = true
     /// The share of the requests that are transactions with a second key anywhere in the tablet.
     var transferPercent: UInt64 = 0
     var batchCount = 1
@@ -84,7 +86,8 @@ struct LoadModel {
             }
             let automatic: LoadSplitRight = ranges.count == 1 ? .first : .further
             for place in ranges.indices {
-                placement.tablets[place].loadSplits = isAutomatic ? automatic : .unconditional
+                let right = isAutomatic ? automatic : .unconditional
+                placement.tablets[place].loadSplits = isSplittable ? right : .denied
             }
             for step in placement.steps(&history, now: now) { perform(step) }
             for split in history.loadSteps.takeSplits() { perform(split) }
@@ -98,6 +101,14 @@ struct LoadModel {
             placement.tablets[ranges.count].id = TabletID(UInt64(ranges.count) + 2)
             ranges.append(Range(lower: border))
         }
+    }
+
+    /// Gives a tablet these voters. The first one leads.
+    mutating func placeTablet(_ place: Int, on nodes: [Int]) {
+        placement.tablets[place].voters = nodes.enumerated().map {
+            Member(replica: ReplicaID(UInt64($0) + 1), node: NodeID(UInt32($1)))
+        }
+        placement.tablets[place].leader = NodeID(UInt32(nodes[0]))
     }
 
     /// Gives the directory a new leader, which first gets the last report of each node.

@@ -2,9 +2,11 @@ import TenonCore
 
 /// The tablets whose followers have lately had much work, and their moves to free nodes.
 struct FollowerBook: Sendable {
-    /// The work of followers from which they count as busy, in percent of their leader's work.
-    /// Among three such voters, even leaders would not gain the half that a split must promise.
-    private static let busyPercentMin = 50
+    /// The mean work of followers from which they count as busy, in percent of their leader's work.
+    /// Further leaders among three such voters would gain less than a first split must promise.
+    private static let meanPercentMin = 50
+    /// The same bound for each follower, because a single one may be busy with other work.
+    private static let eachPercentMin = 40
     /// The time for which followers count as busy. It outlasts a stall of their leader.
     private static let memory = TimeSpan.seconds(20)
     /// The time after a step within which the next one is expected.
@@ -15,14 +17,15 @@ struct FollowerBook: Sendable {
     private var busyUntil: [TabletID: Instant] = [:]
     /// The starts of each tablet's moves within ``MoveHistory/window``.
     private var starts: [TabletID: [Instant]] = [:]
-    /// The last time at which such a tablet was split, or on its way; nil before the first step.
+    /// The last time at which a tablet was split for free nodes, or on its way to them.
     private var lastStep: Instant?
 
     /// Notes the busy shares of a tablet's leader, and of its followers that lead no load.
     mutating func note(_ tablet: Placement.Tablet, leader: Int, followers: [Int], now: Instant) {
         let isBusy =
             leader >= LoadReport.workingPercent && !followers.isEmpty
-            && followers.reduce(0, +) * 100 >= leader * followers.count * Self.busyPercentMin
+            && followers.reduce(0, +) * 100 >= leader * followers.count * Self.meanPercentMin
+            && followers.allSatisfy { $0 * 100 >= leader * Self.eachPercentMin }
         if isBusy { busyUntil[tablet.id] = now + Self.memory }
         if !tablet.isSettled, starts[tablet.id] != nil { lastStep = now }
     }

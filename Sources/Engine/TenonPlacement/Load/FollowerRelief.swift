@@ -9,7 +9,7 @@ struct FollowerRelief {
     typealias Busy = (place: Int, rate: Int)
 
     /// The time for which a node must be full, because each move copies a tablet.
-    private static let fullMin = TimeSpan.seconds(10)
+    static let fullMin = TimeSpan.seconds(10)
     /// The ratio between the work of two nodes from which a follower moves, in percent.
     private static let unevenPercent = 125
 

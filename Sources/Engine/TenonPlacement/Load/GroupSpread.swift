@@ -12,7 +12,7 @@ struct GroupSpread {
         case exchange(leaving: Int, to: Int)
         /// A split whose smaller part has about this rate.
         case split(rate: Int)
-        /// None, until another tablet has left the same nodes, or has taken the free ones.
+        /// None, until a tablet on the same nodes has ended its change of members.
         case wait
     }
 
@@ -25,37 +25,43 @@ struct GroupSpread {
 
     /// The tablets with busy followers. The least busy one is first, because it is cheapest to copy.
     let tablets: [Busy]
-    /// The rates of each node's voters, after all moves that are under way.
+    /// The rates that each node leads, or follows for one of the ``tablets``, after all moves that
+    /// are under way.
     private var work: [Int]
     /// The nodes of those ``tablets`` whose members change.
     private var changing: Set<Int> = []
 
-    init(of busy: [Busy], _ planner: Planner, _ book: FollowerBook) {
-        work = planner.votedRates(of: busy)
+    /// - Parameter ledRates: the rate that each node leads.
+    init(of busy: [Busy], ledRates: [Int], _ planner: Planner, _ book: FollowerBook) {
         tablets = busy.filter { book.hasBusyFollowers(planner.tablets[$0.place].id) }
             .sorted { ($0.rate, $0.place) < ($1.rate, $1.place) }
+        // A node that does both has at least the larger of the two rates.
+        work = zip(ledRates, planner.votedRates(of: tablets)).map { max($0, $1) }
         for (place, rate) in tablets where !planner.tablets[place].isSettled {
-            let voters = planner.places(planner.tablets[place].voters)
+            let voters = planner.nodesWithData(of: planner.tablets[place])
             if isLarge(rate, on: voters) { changing.formUnion(voters) }
         }
     }
 
-    /// Returns the next step of one of the ``tablets``; nil if it needs none, or free nodes lack.
-    mutating func step(for busy: Busy, _ planner: inout Planner, _ history: MoveHistory) -> Step? {
-        let tablet = planner.tablets[busy.place]
-        let voters = planner.places(tablet.voters.filter { !$0.isWitness })
-        guard isLarge(busy.rate, on: voters) else { return nil }
-        guard changing.isDisjoint(with: voters) else { return .wait }
-        guard voters.contains(where: { history.load.isFull(planner.nodes[$0].id) }) else {
-            return nil
+    /// Returns the next step of one of the ``tablets``; nil if it needs none, or if too few nodes
+    /// are free.
+    mutating func step(
+        for busy: Busy, _ planner: inout Planner, _ history: MoveHistory, now: Instant
+    ) -> Step? {
+        let (tablet, book) = (planner.tablets[busy.place], history.loadSteps.followers)
+        let voters = planner.nodesWithData(of: tablet)
+        let patience = book.isSpreading(now: now) ? .zero : FollowerRelief.fullMin
+        let isShort = voters.contains {
+            history.load.processors.isFull(planner.nodes[$0].id, for: patience)
         }
+        guard isShort, isLarge(busy.rate, on: voters) else { return nil }
         let crowded = voters.filter { (work[$0] - busy.rate) * Self.crowdedDivisor >= busy.rate }
         let leaving = crowded.isEmpty ? voters : crowded
         let free = replacements(for: leaving, of: busy, &planner, history)
         guard let sets = free.map(\.count).min(), sets > 0 else { return nil }
+        guard changing.isDisjoint(with: voters) else { return .wait }
         if crowded.isEmpty { return split(of: busy, freeSets: sets) }
-        guard history.loadSteps.followers.mayMove(tablet) else { return nil }
-        // The leader is the last to leave.
+        guard book.mayMove(tablet) else { return nil }
         let next = leaving.firstIndex { planner.nodes[$0].id != tablet.leader } ?? 0
         changing.formUnion(voters)
         work[free[next][0]] += busy.rate
@@ -66,7 +72,7 @@ struct GroupSpread {
     ///
     /// - Parameter peers: the nodes that may lead the tablet.
     func isSpread(_ place: Int, among peers: [Int], _ planner: Planner) -> Bool {
-        let most = mostWork(on: planner.places(planner.tablets[place].voters))
+        let most = mostWork(on: planner.nodesWithData(of: planner.tablets[place]))
         return tablets.contains { $0.place == place } && peers.allSatisfy { work[$0] * 2 > most }
     }
 
@@ -76,13 +82,11 @@ struct GroupSpread {
         rate * Self.crowdMax > mostWork(on: voters)
     }
 
-    /// Halves the number of sets that the tablet's share of the load should have.
+    /// Returns the split that divides the tablet's fair shares into two halves; nil for one share.
     private func split(of busy: Busy, freeSets: Int) -> Step? {
         let fair = max(1, tablets.reduce(0) { $0 + $1.rate } / (tablets.count + freeSets))
-        func shares(of tablet: Busy) -> Int { (tablet.rate + fair / 2) / fair }
-        let own = shares(of: busy)
-        if own >= 2 { return .split(rate: busy.rate * (own / 2) / own) }
-        return tablets.contains { shares(of: $0) >= 2 } ? .wait : nil
+        let shares = (busy.rate + fair / 2) / fair
+        return shares >= 2 ? .split(rate: busy.rate * (shares / 2) / shares) : nil
     }
 
     /// Divides the free nodes among the voters that they can replace.
@@ -100,5 +104,12 @@ struct GroupSpread {
             if let shortest { lists[shortest].append(node) }
         }
         return lists
+    }
+}
+
+extension Planner {
+    /// Returns the nodes of a tablet's voters, without its witnesses.
+    func nodesWithData(of tablet: Placement.Tablet) -> [Int] {
+        places(tablet.voters.filter { !$0.isWitness })
     }
 }

@@ -35,7 +35,7 @@ struct LoadRound {
     private var led: [[(place: Int, entry: LoadBook.Entry)]] = []
     /// Nil while the cluster is not busy.
     private var groups: GroupSpread?
-    /// The tablets for which ``groups`` has a step, now or soon.
+    /// The tablets for which ``groups`` has a step, now or soon. They take no other split or copy.
     private var spreading: Set<Int> = []
 
     init(_ planner: Planner, _ history: MoveHistory, now: Instant) {
@@ -98,8 +98,7 @@ struct LoadRound {
         let (nodes, processors) = (planner.nodes, history.load.processors)
         for (place, rate) in busy where rate >= history.load.partRateMin {
             let tablet = planner.tablets[place]
-            let followers = planner.places(tablet.voters.filter { !$0.isWitness })
-                .filter { rates[$0] * 8 < rate }
+            let followers = planner.nodesWithData(of: tablet).filter { rates[$0] * 8 < rate }
             history.loadSteps.followers.note(
                 tablet, leader: processors.busyPercent(of: tablet.leader),
                 followers: followers.map { processors.busyPercent(of: nodes[$0].id) }, now: now)
@@ -107,28 +106,26 @@ struct LoadRound {
     }
 
     private mutating func spreadGroups() {
-        var spread = GroupSpread(of: busy, planner, history.loadSteps.followers)
+        var spread = GroupSpread(of: busy, ledRates: rates, planner, history.loadSteps.followers)
         for busy in spread.tablets {
             let tablet = planner.tablets[busy.place]
-            guard let step = spread.step(for: busy, &planner, history) else { continue }
+            guard let step = spread.step(for: busy, &planner, history, now: now) else { continue }
             let isReady = isFree(busy.place) && history.loadSteps.isSettled(now: now)
             switch step {
             case .exchange(let leaving, let to):
                 guard isReady, planner.hasTurn(tablet, to: [to]) else { break }
                 planner.exchange(busy.place, planner.nodes[leaving].id, for: to)
-                history.loadSteps.followers.noteMove(of: tablet.id, now: now)
+                history.loadSteps.noteMoveToFreeNode(of: tablet.id, now: now)
             case .split(let rate):
                 // Without a cut that pays, a tablet keeps its other steps.
                 guard let cut = cut(of: busy.place, near: rate, where: { $0 * 2 >= rate }) else {
                     continue
                 }
                 guard isReady, history.loadSteps.followers.isSettled(now: now) else { break }
-                split(busy.place, at: cut)
-                history.loadSteps.followers.noteSplit(now: now)
+                split(busy.place, at: cut, isForFreeNodes: true)
             case .wait: break
             }
             spreading.insert(busy.place)
-            history.loadSteps.placesFollowers = true
         }
         // Other steps would use up the free nodes that the next set needs.
         if history.loadSteps.followers.isSpreading(now: now) {
@@ -206,6 +203,7 @@ struct LoadRound {
         let fitting = all.filter { $0.fits($0.entry.rate) }
         let movable = fitting.filter {
             isFree($0.place) && history.loadSteps.mayMove($0.entry.latest.id)
+                && ($0.leaving == nil || !spreading.contains($0.place))
         }
         // The sum of the squares of all loads falls by twice this product.
         func gain(_ relief: Relief) -> Int128 {
@@ -214,13 +212,13 @@ struct LoadRound {
         if let best = movable.max(by: { gain($0) < gain($1) }) { return move(best, from: from) }
         // A tablet that fits but must wait is no reason for further tablets.
         guard !fitting.contains(where: { $0.entry.rate * 8 >= $0.gap }) else { return }
-        for relief in all where isFree(relief.place) {
+        for relief in all where isFree(relief.place) && !spreading.contains(relief.place) {
             if split(relief, from: from) { return }
         }
     }
 
     private func isFree(_ place: Int) -> Bool {
-        !planner.isHandled[place] && !planner.tablets[place].isHeld && !spreading.contains(place)
+        !planner.isHandled[place] && !planner.tablets[place].isHeld
     }
 
     // MARK: Splits
@@ -274,10 +272,13 @@ struct LoadRound {
         }.min { miss($0) < miss($1) }
     }
 
-    private mutating func split(_ place: Int, at cut: LoadReport.Cut) {
+    private mutating func split(_ place: Int, at cut: LoadReport.Cut, isForFreeNodes: Bool = false)
+    {
         guard let tablet = history.load[planner.tablets[place].id]?.latest else { return }
         history.loadSteps.want(
-            LoadSplit(tablet: tablet.id, generation: tablet.generation, cut: cut))
+            LoadSplit(
+                tablet: tablet.id, generation: tablet.generation, cut: cut,
+                isForFreeNodes: isForFreeNodes))
         planner.isHandled[place] = true
     }
 

@@ -6,6 +6,8 @@ package struct LoadSplit: Hashable, Sendable {
     /// The generation of the key range in which the leader has found the cut.
     package var generation: Generation
     package var cut: LoadReport.Cut
+    /// Whether a part will move to free nodes with all its voters.
+    var isForFreeNodes = false
 }
 
 /// The recent and the unfinished steps that the planner has taken for load. They decide when the
@@ -37,7 +39,7 @@ package struct LoadSteps: Sendable {
     package var patience = standardPatience
     /// Whether the present load decides where followers are. The balance of counts then leaves all
     /// voters of busy tablets alone, because it would move one back.
-    var placesFollowers = false
+    private(set) var placesFollowers = false
     var followers = FollowerBook()
     private var moves: [TabletID: Move] = [:]
     /// The starts of each tablet's moves within ``MoveHistory/window``.
@@ -122,6 +124,12 @@ package struct LoadSteps: Sendable {
         placesFollowers = true
     }
 
+    /// Notes that a voter of a tablet moves to a free node.
+    mutating func noteMoveToFreeNode(of tablet: TabletID, now: Instant) {
+        followers.noteMove(of: tablet, now: now)
+        placesFollowers = true
+    }
+
     /// Gives a move more time, because the members of its tablet are changing.
     mutating func prolongMove(of tablet: TabletID, now: Instant) {
         moves[tablet]?.deadline = now + LoadSteps.takeOverMax
@@ -160,6 +168,9 @@ package struct LoadSteps: Sendable {
     package mutating func began(_ split: LoadSplit, newTablet: TabletID, now: Instant) {
         splitting.append((split, newTablet, now))
         lastStep = now
+        guard split.isForFreeNodes else { return }
+        followers.noteSplit(now: now)
+        placesFollowers = true
     }
 
     /// Ends the splits whose new tablets exist, and divides their rates in `book`.
