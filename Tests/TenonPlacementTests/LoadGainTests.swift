@@ -96,12 +96,15 @@ struct LoadGainTests {
 
     @Test(.needs(.optimisedEngine))
     func `a steady load that fills no node leaves its followers to the rebalancer`() {
-        var model = flooded(nodes: 6, followerPercent: 65)
+        var model = flooded(nodes: 3, followerPercent: 65)
         (model.rate, model.capacity, model.isSplittable) = (20_000, 40_000, false)
-        model.addTablets(at: [16_384, 32_768, 49_152])
-        model.run(seconds: 30)
+        model.addTablets(at: (1...11).map { 65_536 - $0 * 256 })
+        model.run(seconds: 10)
+        model.placement.nodes += (4...9).map { Placement.Node(id: NodeID($0)) }
+        model.run(seconds: 40)
         let counts = model.placement.nodes.map { node in voters(model).count { $0 == node.id } }
-        #expect(counts == [2, 2, 2, 2, 2, 2])
+        // The rebalancer never moves the leader of a busy tablet.
+        #expect(counts.dropFirst().allSatisfy((3...5).contains), "\(counts)")
     }
 
     /// Returns a cluster in which two nodes follow all six busy tablets. Ten idle tablets give each
