@@ -39,6 +39,8 @@ struct SplitTests {
                     .output.contains(/"requestsPerSecond":[1-9]/)
             }
             #expect(showsLoad)
+            let mistyped = try await cluster.tenon("tablet", "list", "--keyspace", "defualt")
+            #expect(mistyped.exitCode == 2 && mistyped.errors.contains("does not exist"))
             let all = try await cluster.tenon("scan", "--prefix", "w").output
             #expect(all.split(separator: "\n").count == 400)
             #expect(try await cluster.tenon("verify").exitCode == 0)

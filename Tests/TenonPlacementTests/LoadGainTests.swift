@@ -104,7 +104,7 @@ struct LoadGainTests {
         model.run(seconds: 40)
         let counts = model.placement.nodes.map { node in voters(model).count { $0 == node.id } }
         // The rebalancer never moves the leader of a busy tablet.
-        #expect(counts.dropFirst().allSatisfy((3...5).contains), "\(counts)")
+        #expect(counts.dropFirst().allSatisfy { (3...5).contains($0) }, "\(counts)")
     }
 
     /// Returns a cluster in which two nodes follow all six busy tablets. Ten idle tablets give each

@@ -47,6 +47,7 @@ extension TabletCommand {
 
         func run(with client: TenonClient) async throws {
             let described = try await client.describe()
+            if let keyspace { _ = try described.requireKeyspace(named: keyspace) }
             let statuses = try await StatusReport(asking: client).nodes.map(\.status)
             let directory = described.led(as: statuses)
             let replicas = statuses.flatMap { $0?.tablets ?? [] }
