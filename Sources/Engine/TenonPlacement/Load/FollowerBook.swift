@@ -15,6 +15,7 @@ struct FollowerBook: Sendable {
     private static let replacementsMax = 2
 
     private var busyUntil: [TabletID: Instant] = [:]
+    private var spreadUntil: [TabletID: Instant] = [:]
     /// The starts of each tablet's moves within ``MoveHistory/window``.
     private var starts: [TabletID: [Instant]] = [:]
     /// The last time at which a tablet was split for free nodes, or on its way to them.
@@ -30,6 +31,12 @@ struct FollowerBook: Sendable {
         if !tablet.isSettled, starts[tablet.id] != nil { lastStep = now }
     }
 
+    /// Notes that all nodes that may lead a tablet have much work. One such moment outweighs the
+    /// noise of rates, and late reports.
+    mutating func noteSpread(_ tablet: TabletID, now: Instant) {
+        spreadUntil[tablet] = now + Self.memory
+    }
+
     /// Notes that a tablet is split for a set of free nodes.
     mutating func noteSplit(now: Instant) { lastStep = now }
 
@@ -43,11 +50,15 @@ struct FollowerBook: Sendable {
     mutating func expire(now: Instant) {
         // A leader that sends a copy has little time for writes, so its followers seem idle.
         if !isSpreading(now: now) { busyUntil = busyUntil.filter { now < $0.value } }
+        spreadUntil = spreadUntil.filter { now < $0.value }
         starts = starts.mapValues { $0.filter { now < $0 + MoveHistory.window } }
             .filter { !$0.value.isEmpty }
     }
 
     func hasBusyFollowers(_ tablet: TabletID) -> Bool { busyUntil[tablet] != nil }
+
+    /// Whether a split of a tablet would only move work between nodes that all have much of it.
+    func isSpread(_ tablet: TabletID) -> Bool { spreadUntil[tablet] != nil }
 
     /// Whether the reports show the effect of all steps.
     func isSettled(now: Instant) -> Bool { lastStep.map { now >= $0 + LoadSteps.settling } ?? true }

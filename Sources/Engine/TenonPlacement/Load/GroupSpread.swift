@@ -45,16 +45,11 @@ struct GroupSpread {
 
     /// Returns the next step of one of the ``tablets``; nil if it needs none, or if too few nodes
     /// are free.
-    mutating func step(
-        for busy: Busy, _ planner: inout Planner, _ history: MoveHistory, now: Instant
-    ) -> Step? {
+    mutating func step(for busy: Busy, _ planner: inout Planner, _ history: MoveHistory) -> Step? {
         let (tablet, book) = (planner.tablets[busy.place], history.loadSteps.followers)
         let voters = planner.nodesWithData(of: tablet)
-        let patience = book.isSpreading(now: now) ? .zero : FollowerRelief.fullMin
-        let isShort = voters.contains {
-            history.load.processors.isFull(planner.nodes[$0].id, for: patience)
-        }
-        guard isShort, isLarge(busy.rate, on: voters) else { return nil }
+        let isShort = voters.contains { history.load.isFull(planner.nodes[$0].id) }
+        guard isShort, !book.isSpread(tablet.id), isLarge(busy.rate, on: voters) else { return nil }
         let crowded = voters.filter { (work[$0] - busy.rate) * Self.crowdedDivisor >= busy.rate }
         let leaving = crowded.isEmpty ? voters : crowded
         let free = replacements(for: leaving, of: busy, &planner, history)
@@ -68,12 +63,12 @@ struct GroupSpread {
         return .exchange(leaving: leaving[next], to: free[next][0])
     }
 
-    /// Whether a split would only move work between nodes that all have much of it.
+    /// Whether each peer has three fifths of the work of the tablet's busiest voter.
     ///
     /// - Parameter peers: the nodes that may lead the tablet.
     func isSpread(_ place: Int, among peers: [Int], _ planner: Planner) -> Bool {
         let most = mostWork(on: planner.nodesWithData(of: planner.tablets[place]))
-        return tablets.contains { $0.place == place } && peers.allSatisfy { work[$0] * 2 > most }
+        return peers.allSatisfy { work[$0] * 5 >= most * 3 }
     }
 
     private func mostWork(on nodes: [Int]) -> Int { nodes.map { work[$0] }.max() ?? 0 }

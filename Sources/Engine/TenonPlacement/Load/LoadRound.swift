@@ -33,10 +33,10 @@ struct LoadRound {
     private var rates: [Int] = []
     /// The tablets of each node that have load, busiest first.
     private var led: [[(place: Int, entry: LoadBook.Entry)]] = []
-    /// Nil while the cluster is not busy.
-    private var groups: GroupSpread?
-    /// The tablets for which ``groups`` has a step, now or soon. They take no other split or copy.
+    /// The tablets for which ``GroupSpread`` has a step, now or soon. They take no other step.
     private var spreading: Set<Int> = []
+    /// The tablets that must leave the free nodes to others, and so take no split or copy.
+    private var yielding: Set<Int> = []
 
     init(_ planner: Planner, _ history: MoveHistory, now: Instant) {
         self.planner = planner
@@ -73,7 +73,7 @@ struct LoadRound {
 
     private mutating func moveFollower() {
         let full = FollowerRelief.fullNodes(of: planner, history)
-        guard !full.isEmpty, spreading.isEmpty else { return }
+        guard !full.isEmpty, yielding.isEmpty else { return }
         FollowerRelief(of: busy, ledRates: rates, planner)
             .relieve(full, &planner, &history, now: now)
     }
@@ -109,29 +109,38 @@ struct LoadRound {
         var spread = GroupSpread(of: busy, ledRates: rates, planner, history.loadSteps.followers)
         for busy in spread.tablets {
             let tablet = planner.tablets[busy.place]
-            guard let step = spread.step(for: busy, &planner, history, now: now) else { continue }
-            let isReady = isFree(busy.place) && history.loadSteps.isSettled(now: now)
-            switch step {
-            case .exchange(let leaving, let to):
-                guard isReady, planner.hasTurn(tablet, to: [to]) else { break }
-                planner.exchange(busy.place, planner.nodes[leaving].id, for: to)
-                history.loadSteps.noteMoveToFreeNode(of: tablet.id, now: now)
-            case .split(let rate):
-                // Without a cut that pays, a tablet keeps its other steps.
-                guard let cut = cut(of: busy.place, near: rate, where: { $0 * 2 >= rate }) else {
-                    continue
-                }
-                guard isReady, history.loadSteps.followers.isSettled(now: now) else { break }
-                split(busy.place, at: cut, isForFreeNodes: true)
-            case .wait: break
+            let peers = possibleLeaders(of: tablet)
+            if peers.count > 1, spread.isSpread(busy.place, among: peers, planner) {
+                history.loadSteps.followers.noteSpread(tablet.id, now: now)
             }
-            spreading.insert(busy.place)
+            guard let step = spread.step(for: busy, &planner, history) else { continue }
+            if take(step, of: busy.place) { spreading.insert(busy.place) }
         }
-        // Other steps would use up the free nodes that the next set needs.
-        if history.loadSteps.followers.isSpreading(now: now) {
-            spreading.formUnion(spread.tablets.map(\.place))
+        if !spreading.isEmpty || history.loadSteps.followers.isSpreading(now: now) {
+            yielding = Set(spread.tablets.map(\.place))
         }
-        groups = spread
+    }
+
+    /// Begins a step if its time has come. Returns false if the step is impossible.
+    private mutating func take(_ step: GroupSpread.Step, of place: Int) -> Bool {
+        let (tablet, book) = (planner.tablets[place], history.loadSteps.followers)
+        let patience = book.isSpreading(now: now) ? .zero : FollowerRelief.fullMin
+        let isReady =
+            isFree(place) && history.loadSteps.isSettled(now: now)
+            && tablet.voters.contains { history.load.processors.isFull($0.node, for: patience) }
+        switch step {
+        case .exchange(let leaving, let to):
+            guard isReady, planner.hasTurn(tablet, to: [to]) else { break }
+            planner.exchange(place, planner.nodes[leaving].id, for: to)
+            history.loadSteps.noteMoveToFreeNode(of: tablet.id, now: now)
+        case .split(let rate):
+            guard let cut = cut(of: place, near: rate, where: { $0 * 2 >= rate }) else {
+                return false
+            }
+            if isReady, book.isSettled(now: now) { split(place, at: cut, isForFreeNodes: true) }
+        case .wait: break
+        }
+        return true
     }
 
     // MARK: The policy
@@ -203,7 +212,7 @@ struct LoadRound {
         let fitting = all.filter { $0.fits($0.entry.rate) }
         let movable = fitting.filter {
             isFree($0.place) && history.loadSteps.mayMove($0.entry.latest.id)
-                && ($0.leaving == nil || !spreading.contains($0.place))
+                && ($0.leaving == nil || !yielding.contains($0.place))
         }
         // The sum of the squares of all loads falls by twice this product.
         func gain(_ relief: Relief) -> Int128 {
@@ -212,13 +221,13 @@ struct LoadRound {
         if let best = movable.max(by: { gain($0) < gain($1) }) { return move(best, from: from) }
         // A tablet that fits but must wait is no reason for further tablets.
         guard !fitting.contains(where: { $0.entry.rate * 8 >= $0.gap }) else { return }
-        for relief in all where isFree(relief.place) && !spreading.contains(relief.place) {
+        for relief in all where isFree(relief.place) && !yielding.contains(relief.place) {
             if split(relief, from: from) { return }
         }
     }
 
     private func isFree(_ place: Int) -> Bool {
-        !planner.isHandled[place] && !planner.tablets[place].isHeld
+        !planner.isHandled[place] && !planner.tablets[place].isHeld && !spreading.contains(place)
     }
 
     // MARK: Splits
@@ -240,10 +249,8 @@ struct LoadRound {
         guard shares >= 2 || !isReceiverFull || whole.loadSplits == .unconditional else {
             return false
         }
-        if whole.loadSplits != .unconditional, !isPlanted(.loadSplitsWithoutGain) {
-            let peers = possibleLeaders(of: whole)
-            if groups?.isSpread(relief.place, among: peers, planner) == true { return false }
-        }
+        let needsGain = whole.loadSplits != .unconditional && !isPlanted(.loadSplitsWithoutGain)
+        if needsGain, history.loadSteps.followers.isSpread(whole.id) { return false }
         let wanted = shares >= 2 ? rate * (shares / 2) / shares : relief.gap / 2
         guard let cut = cut(of: relief.place, near: wanted, where: relief.fits) else {
             return false
