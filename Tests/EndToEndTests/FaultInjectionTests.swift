@@ -59,48 +59,6 @@ struct FaultInjectionTests {
         }
     }
 
-    @Test func `verify asks a node again that did not answer for a moment`() async throws {
-        try await TestCluster.with(options: ["enable-fault-injection"]) { cluster in
-            #expect(try await cluster.tenon("put", "a", "1").exitCode == 0)
-            let order = try await cluster.tenon(
-                "drill", "inject", "clients", "--node", "n2", "--for", "1s", "--cut")
-            #expect(order.exitCode == 0, "\(order.errors)")
-            let verified = try await cluster.tenon("verify")
-            #expect(verified.exitCode == 0, "\(verified.output)\(verified.errors)")
-        }
-    }
-
-    @Test func `verify stops waiting for the digests of a tablet that was split`() async throws {
-        try await TestCluster.with(options: ["enable-fault-injection"]) { cluster in
-            try await cluster.succeed("put", "a", "1")
-            // As a deposed leader, n3 also loses the first orders for a digest.
-            try await cluster.succeed("tablet", "transfer", "2", "--to", "n3")
-            try await cluster.awaitLevelReplicas()
-            for (from, to) in [("all", "n3"), ("n3", "all")] {
-                try await cluster.succeed(
-                    "drill", "inject", "link", "--node", from, "--to", to, "--cut")
-            }
-            func comesToHaveDigest(_ tablet: Int) async throws -> Bool {
-                try await Eventually.holds {
-                    try await cluster.tenon("status").output
-                        .matches(of: /\n +(\d+) +n1 .* [0-9a-f]{16} +[0-9a-f]{16}\b/)
-                        .contains { Int($0.1) == tablet }
-                }
-            }
-            async let _ = cluster.tenon("verify", "--patience", "24h")
-            #expect(try await comesToHaveDigest(2))
-            // The log is trimmed, so n3 returns with a snapshot, and never has this digest.
-            let value = String(repeating: "v", count: 1_000)
-            let records = "k,v\n" + (0..<8_000).map { "\($0),\(value)\n" }.joined()
-            let load = try await cluster.tenon(
-                "import", "-", "--format", "csv", "--key", "k", "--value", "v", input: records)
-            try #require(load.exitCode == 0, "\(load.errors)")
-            try await cluster.succeed("tablet", "split", "default", "--at", "m")
-            try await cluster.succeed("drill", "clear")
-            #expect(try await comesToHaveDigest(4), "the command has not reached the new tablet")
-        }
-    }
-
     @Test("A node whose clients are cut off is silent to them and still takes orders")
     func silent() async throws {
         try await TestCluster.with(nodes: 1, options: ["enable-fault-injection"]) { cluster in

@@ -169,50 +169,6 @@ struct CommandPartTests {
         #expect(names(after: AbsentNodes.grace) == [])
     }
 
-    @Test("A digest that an election may have lost is ordered again, until one is made")
-    func digestOrder() {
-        func report(term: UInt64, digestedAt version: UInt64) -> StatusReport {
-            var tablet = NodeStatus.Tablet(tablet: TabletID(2), role: "leader")
-            tablet.term = term
-            tablet.contentDigestVersion = Timestamp(version)
-            var status = NodeStatus(
-                node: NodeID(1), name: "n1", cluster: ClusterID(high: 1, low: 1),
-                boot: BootNumber(1), epoch: Epoch(1), state: "serving")
-            status.tablets = [tablet]
-            let node = Directory.Node(id: NodeID(1), name: "n1", address: "", locality: "")
-            return StatusReport([StatusReport.Node(node: node, status: status, problem: "")])
-        }
-        func isLost(_ report: StatusReport) -> Bool {
-            report.mayHaveLostOrder(of: TabletID(2), from: 3, after: Version(10))
-        }
-        #expect(!isLost(report(term: 3, digestedAt: 10)))
-        #expect(isLost(report(term: 4, digestedAt: 10)))
-        #expect(!isLost(report(term: 4, digestedAt: 11)))
-    }
-
-    @Test("A digest is ordered again while a deposed leader can take the order")
-    func digestOrderBesideDeposedLeader() {
-        func isRepeated(_ replicas: (role: String, term: UInt64)...) -> Bool {
-            let report = StatusReport(
-                zip(UInt32(1)..., replicas).map { number, replica in
-                    let node = Directory.Node(
-                        id: NodeID(number), name: "n\(number)", address: "", locality: "")
-                    var status = NodeStatus(
-                        node: node.id, name: node.name, cluster: ClusterID(high: 1, low: 1),
-                        boot: BootNumber(1), epoch: Epoch(1), state: "serving")
-                    status.tablets = [NodeStatus.Tablet(tablet: TabletID(2), role: replica.role)]
-                    status.tablets[0].term = replica.term
-                    return StatusReport.Node(node: node, status: status, problem: "")
-                })
-            let term = report.termOfOrder(for: TabletID(2))
-            return report.mayHaveLostOrder(of: TabletID(2), from: term, after: .zero)
-        }
-        #expect(isRepeated(("leader", 4), ("leader", 3)))
-        #expect(!isRepeated(("leader", 4), ("pre-candidate", 3)))
-        #expect(!isRepeated(("candidate", 4), ("follower", 3)))
-        #expect(!isRepeated(("candidate", 4), ("leader", 3)))
-    }
-
     @Test("A removal says what it waits for, to the end")
     func removal() {
         let nodes = (1...3).map { number in

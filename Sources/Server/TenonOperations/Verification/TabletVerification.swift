@@ -88,14 +88,17 @@ extension TabletVerification {
         let start = ContinuousClock.now
         var report = try await pace.status()
         let before = report.newestDigest(of: descriptor.id)
-        var term = report.termOfOrder(for: descriptor.id)
-        try await client.computeContentDigest(of: descriptor.id)
+        func orderDigests() async throws -> DigestOrder {
+            try await client.computeContentDigest(of: descriptor.id)
+            return DigestOrder(for: descriptor.id, witnesses: descriptor.witnesses, after: report)
+        }
+        var order = try await orderDigests()
         var silences = 0
         var nextLook = TabletVerification.firstLook
         while .now - start < patience {
             let isSilent = report.hasSilentReplica(of: descriptor, except: await pace.absentNodes)
             let isAskedAgain = isSilent && silences < TabletVerification.silencesMax
-            guard !report.isDigested(descriptor, after: before) || isAskedAgain else { break }
+            guard !order.isFulfilled(in: report) || isAskedAgain else { break }
             if isSilent { silences += 1 }
             if .now - start >= nextLook {
                 nextLook = (.now - start) * 2
@@ -108,10 +111,7 @@ extension TabletVerification {
             try await Task.sleep(
                 for: isSilent ? TabletVerification.silencePause : .milliseconds(50))
             report = try await pace.status()
-            if report.mayHaveLostOrder(of: descriptor.id, from: term, after: before) {
-                term = report.termOfOrder(for: descriptor.id)
-                try await client.computeContentDigest(of: descriptor.id)
-            }
+            if order.isLost(in: report) { order = try await orderDigests() }
         }
         let version = report.newestDigest(of: descriptor.id)
         guard version > before else {
@@ -188,35 +188,6 @@ extension Directory {
 }
 
 extension StatusReport {
-    /// Returns the newest version at which a replica has a digest; zero if there is none.
-    fileprivate func newestDigest(of tablet: TabletID) -> Version {
-        nodes.compactMap { $0.tablet(tablet)?.contentDigestVersion }.max() ?? .zero
-    }
-
-    /// Returns the newest term that has a leader. The term of a candidate ends no order.
-    fileprivate func newestTerm(of tablet: TabletID) -> UInt64 {
-        nodes.compactMap { $0.tablet(tablet) }
-            .filter { $0.role == "leader" || $0.leader != NodeID(0) }.map(\.term).max() ?? 0
-    }
-
-    /// Returns the oldest term in which an order can enter the log now. A deposed leader takes
-    /// orders until it steps down.
-    func termOfOrder(for tablet: TabletID) -> UInt64 {
-        nodes.compactMap { $0.tablet(tablet) }.filter { $0.role == "leader" }.map(\.term).min()
-            ?? newestTerm(of: tablet)
-    }
-
-    /// Whether an order for content digests may be lost, so that the caller must repeat the order.
-    ///
-    /// An order is a log entry, so an election after `term` may have removed the entry. If a digest
-    /// newer than `version` exists, the order has arrived. A repeated order restarts the scans of
-    /// all replicas, so the caller must not repeat an order without need.
-    func mayHaveLostOrder(
-        of tablet: TabletID, from term: UInt64, after version: Version
-    ) -> Bool {
-        newestDigest(of: tablet) <= version && newestTerm(of: tablet) > term
-    }
-
     /// Whether a voter with data is on a node that does not answer.
     fileprivate func hasSilentReplica(of tablet: TabletDescriptor, except absent: Set<NodeID>)
         -> Bool
@@ -224,22 +195,9 @@ extension StatusReport {
         let members = Set(tablet.voters.withData.map(\.node)).subtracting(absent)
         return nodes.contains { members.contains($0.node.id) && $0.status == nil }
     }
-
-    /// Whether all whole replicas have digests at the same version, newer than `version`. Witnesses
-    /// do not count, because they have no data (Rule S5).
-    fileprivate func isDigested(_ tablet: TabletDescriptor, after version: Version) -> Bool {
-        let newest = newestDigest(of: tablet.id)
-        let able = nodes.filter { !tablet.witnesses.contains($0.node.id) }
-            .compactMap { $0.tablet(tablet.id) }.filter { $0.health == "whole" }
-        return newest > version && able.allSatisfy { $0.contentDigestVersion == newest }
-    }
 }
 
 extension StatusReport.Node {
-    fileprivate func tablet(_ id: TabletID) -> NodeStatus.Tablet? {
-        status?.tablets.first { $0.tablet == id }
-    }
-
     /// Returns the state of the node's replica, with its digest at `version`.
     fileprivate func replica(of id: TabletID, at version: Version) -> TabletVerification.Replica {
         guard let tablet = tablet(id) else {

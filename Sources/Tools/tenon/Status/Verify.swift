@@ -34,7 +34,7 @@ struct Verify: AsyncParsableCommand {
             var skipped: [Directory.Keyspace]
             // Tablets split and merge meanwhile, so the last round must find nothing new.
             repeat {
-                let directory = try await client.describe()
+                let directory = try await client.describe(notBefore: .zero)
                 skipped = directory.keyspaces.filter { $0.state != .serving }
                 rest = directory.tablets.filter {
                     $0.keyspace != .directory && directory.serves($0)
