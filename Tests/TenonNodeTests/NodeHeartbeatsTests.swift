@@ -94,9 +94,51 @@ struct NodeHeartbeatsTests {
         _ = own.answer(heartbeat, from: peer, now: now, waking: &waking)
         var (changes, relays) = ([Bool](), [NodeID?]())
         for wait in [0, 1, 600, 601] {
-            changes.append(own.findWays(now: now + .milliseconds(wait), bound: .milliseconds(500)))
+            changes.append(own.findWays(now: now + .milliseconds(wait)))
             relays.append(own.via(silent))
         }
         #expect(changes == [true, false, true, false] && relays == [peer, peer, nil, nil])
+    }
+
+    /// Runs a busy node for a second, and returns the heartbeats that each peer gets.
+    /// No peer that answers may ever seem silent.
+    private mutating func heartbeats(
+        peers count: UInt32, mute: NodeID? = nil, eachTurn: (inout NodeHeartbeats) -> Void
+    ) -> [Int] {
+        let nodes = (2...count + 1).map { NodeID($0) }
+        _ = own.setOthers(nodes)
+        var sent: [NodeID] = []
+        var silent: Set<NodeID> = []
+        for tick in 0..<UInt64(1_000) {
+            now = now + .milliseconds(1)
+            eachTurn(&own)
+            own.hurry()
+            if tick > 0 { silent.formUnion(nodes.filter { own.isSilent($0, now: now) }) }
+            let wallTime = WallTime(milliseconds: tick)
+            guard own.beginRoundIfDue(isFull: false, now: now, wallTime: wallTime) else { continue }
+            for (node, heartbeat) in own.round(now: now) {
+                sent.append(node)
+                let answer = other.answer(heartbeat, from: NodeID(1), now: now, waking: &waking)
+                guard let answer, node != mute else { continue }
+                _ = own.heard(answer, from: node, now: now, waking: &waking)
+            }
+        }
+        #expect(silent == Set([mute].compactMap(\.self)))
+        return nodes.map { node in sent.count { $0 == node } }
+    }
+
+    @Test mutating func `with many peers, only work, a led group or a doubt keeps the full pace`() {
+        let point = Raft.RestPoint(leader: ReplicaID(1), term: Term(1), commit: LogIndex(1))
+        let group = QuietGroup(tablet: TabletID(7), receiver: ReplicaID(2), point: point)
+        let counts = heartbeats(peers: 5, mute: NodeID(4)) {
+            $0.noteWork(with: NodeID(2))
+            $0.announce(group, to: NodeID(3))
+        }
+        #expect(counts == [20, 20, 20, 5, 5])
+    }
+
+    @Test mutating func `with few peers, all keep the full pace`() {
+        let counts = heartbeats(peers: 3) { _ in }
+        #expect(counts == [20, 20, 20])
     }
 }

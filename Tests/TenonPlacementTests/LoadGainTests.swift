@@ -61,6 +61,16 @@ struct LoadGainTests {
         }
     }
 
+    @Test(.needs(.optimisedEngine))
+    func `five voters spread as sets of five, and leave a lost node out`() {
+        let nodes = (1...11).map { Placement.Node(id: NodeID($0), isAlive: $0 != 7) }
+        var model = LoadModel(nodes: nodes, voters: [1, 2, 3, 4, 5])
+        (model.isAutomatic, model.followerPercent) = (true, 65)
+        (model.rate, model.capacity) = (1_000_000, 20_000)
+        model.run(seconds: 35)
+        #expect(voters(model) == nodes.map(\.id).filter { $0 != NodeID(7) })
+    }
+
     /// Returns a cluster of six nodes. Two busy tablets have the first three, and idle ones the rest.
     private func withCommonNodes(capacity: Int) -> LoadModel {
         var model = flooded(nodes: 6, followerPercent: 65)

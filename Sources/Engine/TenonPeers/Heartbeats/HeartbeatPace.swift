@@ -3,10 +3,12 @@ import TenonNodeSettings
 
 /// The times of a node's heartbeats to its peers (Rule C9).
 ///
-/// An idle node sends every fourth heartbeat, and a full node with many peers every other one.
+/// An idle node sends every fourth heartbeat. A node with many peers sends the others only to the
+/// peers with which it works, and while it is full, only every other one.
+///
 /// Timeouts count from the last heartbeat, so the longer pauses delay no failover. They end at round
-/// times of the wall clock, so such nodes send together, and one turn handles several peers. A wrong
-/// clock costs only this saving.
+/// times of the wall clock, so nodes send together, and one turn handles several peers. A wrong clock
+/// costs only this saving.
 package struct HeartbeatPace {
     private let interval: TimeSpan
     private let idleInterval: TimeSpan
@@ -16,6 +18,8 @@ package struct HeartbeatPace {
     package private(set) var next = Instant.zero
     /// The time of the next heartbeat, if the node has work until then.
     private var nextIfBusy: Instant
+    /// The time from which a heartbeat goes to all peers again.
+    private(set) var nextForAll = Instant.zero
     /// The time until which a long pause explains an old round trip.
     private var graceEnd = Instant.zero
     private let silenceMax: TimeSpan
@@ -47,22 +51,34 @@ package struct HeartbeatPace {
 
     /// Returns the age of a round trip at which the node looks for a relay (Rule C8). Leaders and
     /// followers act on silence only after an election timeout, so the relay is found before that.
-    func relayAfter(now: Instant) -> TimeSpan { now < graceEnd ? idleSilenceMax : silenceMax }
+    ///
+    /// - Parameter pauseStart: the start of the last long pause that only the peer had.
+    func relayAfter(now: Instant, pauseStart: Instant? = nil) -> TimeSpan {
+        let end = pauseStart.map { max(graceEnd, $0 + idleSilenceMax) } ?? graceEnd
+        return now < end ? idleSilenceMax : silenceMax
+    }
 
     /// Shortens the current pause to the normal interval, because the node is not idle.
     mutating func hurry() { next = min(next, nextIfBusy) }
 
-    /// Makes a heartbeat due at once.
-    mutating func sendSoon() { next = .zero }
+    /// Makes a heartbeat to all peers due at once.
+    mutating func sendSoon() { (next, nextForAll) = (.zero, .zero) }
 
     /// Notes a heartbeat, and begins a long pause.
     ///
-    /// - Parameter isHalved: whether the node leaves out every other heartbeat while it has work.
-    mutating func sent(now: Instant, wallTime: WallTime, isHalved: Bool = false) {
+    /// - Parameters:
+    ///   - isHalved: whether the node leaves out every other heartbeat while it has work.
+    ///   - isForAll: whether all peers get the heartbeat. If not, the long pause continues.
+    mutating func sent(
+        now: Instant, wallTime: WallTime, isHalved: Bool = false, isForAll: Bool = true
+    ) {
         if isHalved || now > last + interval * 2 { graceEnd = last + idleSilenceMax }
         last = now
         nextIfBusy = now + (isHalved ? pause(toMultipleOf: idleInterval / 2, wallTime) : interval)
-        next = max(nextIfBusy, now + pause(toMultipleOf: idleInterval, wallTime))
+        if isForAll {
+            nextForAll = max(nextIfBusy, now + pause(toMultipleOf: idleInterval, wallTime))
+        }
+        next = nextForAll
     }
 
     /// Returns the time until the wall clock shows a multiple of `span`, but at least the interval.

@@ -20,6 +20,17 @@ package struct NodeHeartbeats {
         package internal(set) var via: NodeID?
         /// The bytes that this node may still relay for the peer.
         var relayBudget = RelayBudget()
+        /// The time of the last heartbeat to the peer.
+        fileprivate var sentAt = Instant.zero
+        /// The last heartbeat before a round that left the peer out.
+        fileprivate var pauseStart: Instant?
+        /// Whether the node has had work with the peer since that heartbeat.
+        fileprivate var hasWork = false
+
+        fileprivate var hasAnswered: Bool { pulse.answeredAt == sentAt }
+        /// Whether the heartbeats of an idle node suffice. They must speak for no group, because a
+        /// busy node is more often late than an idle one.
+        fileprivate var mayPause: Bool { hasAnswered && !hasWork && leading.isEmpty }
     }
 
     private let boot: BootNumber
@@ -33,8 +44,8 @@ package struct NodeHeartbeats {
 
     /// The silence after which a peer's distance lengthens no timer.
     private static let distanceLife = TimeSpan.seconds(5)
-    /// The number of peers from which heartbeats take a notable part of a full node's time.
-    private static let halvingPeersMin = 4
+    /// The number of peers from which heartbeats take a notable part of a node's time.
+    private static let savingPeersMin = 4
 
     init(boot: BootNumber, others: [NodeID], timers: NodeConfiguration.Timers) {
         self.boot = boot
@@ -46,10 +57,8 @@ package struct NodeHeartbeats {
 
     private func index(of node: NodeID) -> Int? { peers.indices.first { peers[$0].node == node } }
 
-    /// Whether every peer has answered the last heartbeat.
-    private var isAnswered: Bool {
-        peers.indices.allSatisfy { peers[$0].pulse.answeredAt == pace.last }
-    }
+    /// Whether every peer has answered its last heartbeat.
+    private var isAnswered: Bool { peers.indices.allSatisfy { peers[$0].hasAnswered } }
 
     /// Whether any peer must be told of a change of the idle groups.
     var hasUnsentChanges: Bool { peers.indices.contains { peers[$0].leading.hasUnsentChanges } }
@@ -97,8 +106,24 @@ package struct NodeHeartbeats {
         delays.beginTurn(due: plannedTurn, replicas: replicas, now: now)
     }
 
-    /// Returns the age of a round trip at which the node looks for a relay (Rule C8).
-    func relayAfter(now: Instant) -> TimeSpan { pace.relayAfter(now: now) + slack }
+    /// Returns the age of a round trip with a peer at which the node looks for a relay (Rule C8).
+    private func relayAfter(_ index: Int, now: Instant) -> TimeSpan {
+        pace.relayAfter(now: now, pauseStart: peers[index].pauseStart) + slack
+    }
+
+    private func isDirect(_ index: Int, now: Instant) -> Bool {
+        peers[index].pulse.isFresh(now: now, bound: relayAfter(index, now: now))
+    }
+
+    /// Whether the round trips with `node` are so recent that it needs no relay.
+    func isDirect(to node: NodeID, now: Instant) -> Bool {
+        index(of: node).map { isDirect($0, now: now) } ?? false
+    }
+
+    /// Notes that `node` needs the next heartbeat, because the two nodes work together.
+    mutating func noteWork(with node: NodeID) {
+        if let position = index(of: node) { peers[position].hasWork = true }
+    }
 
     /// Shortens the current pause to the normal interval, because the node is not idle.
     package mutating func hurry() { pace.hurry() }
@@ -114,11 +139,30 @@ package struct NodeHeartbeats {
         guard isMissingAnswer || now >= pace.next else { return false }
         measureRoutes(isFull: isFull, now: now)
         // The answers of distant peers are old when they arrive, so they leave no time to spare.
-        let isHalved = isFull && peers.count >= Self.halvingPeersMin && roundTrips.isEmpty
-        pace.sent(now: now, wallTime: wallTime, isHalved: isHalved)
+        let saves = peers.count >= Self.savingPeersMin && roundTrips.isEmpty
+        let isForAll = chooseReceivers(allowingPauses: saves && now < pace.nextForAll, now: now)
+        pace.sent(now: now, wallTime: wallTime, isHalved: saves && isFull, isForAll: isForAll)
         if isMissingAnswer { pace.hurry() }
         return true
     }
+
+    /// Marks the peers that get the heartbeat of this round. Returns whether all do.
+    private mutating func chooseReceivers(allowingPauses: Bool, now: Instant) -> Bool {
+        var isForAll = true
+        for index in peers.indices {
+            if allowingPauses, peers[index].mayPause {
+                peers[index].pauseStart = peers[index].sentAt
+                isForAll = false
+            } else {
+                peers[index].sentAt = now
+                peers[index].hasWork = false
+            }
+        }
+        return isForAll
+    }
+
+    /// Whether the last round was for all peers.
+    package var isRoundForAll: Bool { peers.indices.allSatisfy { peers[$0].sentAt == pace.last } }
 
     private mutating func measureRoutes(isFull: Bool, now: Instant) {
         roundTrips = RoundTrips()
@@ -138,13 +182,14 @@ package struct NodeHeartbeats {
 
     /// Whether `node` has missed several heartbeats, and no relay reaches it.
     package func isSilent(_ node: NodeID, now: Instant) -> Bool {
-        !isFresh(node, now: now, bound: relayAfter(now: now)) && via(node) == nil
+        !isDirect(to: node, now: now) && via(node) == nil
     }
 
-    /// Returns a heartbeat for each peer.
+    /// Returns a heartbeat for each peer of the last round.
     package func round(now: Instant) -> [(to: NodeID, heartbeat: NodeHeartbeat)] {
-        let reaches = fresh(now: now, bound: relayAfter(now: now))
-        return peers.map { peer in
+        let reaches = peers.indices.filter { isDirect($0, now: now) }.map { peers[$0].node }
+        return peers.compactMap { peer in
+            guard peer.sentAt == pace.last else { return nil }
             let heartbeat = NodeHeartbeat(
                 boot: boot, peerBoot: peer.pulse.boot, sentAt: now, set: peer.leading.number,
                 reaches: reaches)
@@ -319,23 +364,22 @@ package struct NodeHeartbeats {
     /// route is direct as well.
     ///
     /// - Returns: whether any route has changed.
-    mutating func findWays(now: Instant, bound: TimeSpan) -> Bool {
+    mutating func findWays(now: Instant) -> Bool {
         var isNew = false
         for index in peers.indices {
-            let target = peers[index].node
-            let isDirect = peers[index].pulse.isFresh(now: now, bound: bound)
-            let relay =
-                isDirect
-                ? nil
-                : peers.first {
-                    $0.node != target && $0.pulse.isFresh(now: now, bound: bound)
-                        && $0.pulse.reaches(target, now: now, bound: bound)
-                }?.node
+            let relay = isDirect(index, now: now) ? nil : relay(to: peers[index].node, now: now)
             if relay != nil, peers[index].via == nil { reached(.messagesRelayed) }
             if relay != peers[index].via { isNew = true }
             peers[index].via = relay
         }
         return isNew
+    }
+
+    private func relay(to target: NodeID, now: Instant) -> NodeID? {
+        peers.indices.first {
+            isDirect($0, now: now)
+                && peers[$0].pulse.reaches(target, now: now, bound: relayAfter($0, now: now))
+        }.map { peers[$0].node }
     }
 
     /// Returns the peers with recent round trips, in ascending order.

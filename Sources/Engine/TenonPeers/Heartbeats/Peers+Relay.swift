@@ -15,6 +15,7 @@ extension Peers {
     /// - Returns: whether the message is a heartbeat that can arrive before earlier entries.
     package func send(_ message: RaftMessage, to node: NodeID) -> Bool {
         guard acceptsPromises(of: node) else { return false }
+        heartbeats.noteWork(with: node)
         var mayOvertake = false
         switch message.body {
         case .append where entryRelay(to: node) == nil:
@@ -57,11 +58,12 @@ extension Peers {
         for batch in relays.takeAll() {
             let relayed = RelayedMessages(
                 origin: hello(to: batch.node, stream: .consensus), messages: batch.messages)
+            heartbeats.noteWork(with: batch.via)
             links.send(.relayed(relayed), to: batch.via)
         }
         // Relays would hide these planted faults, which show only if links are cut or slow.
         if isPlanted(.everyTimeoutRaisesTerm) || isPlanted(.slowestVoterCounts) { return false }
-        return heartbeats.findWays(now: now, bound: heartbeats.relayAfter(now: now))
+        return heartbeats.findWays(now: now)
     }
 
     /// Whether this node reaches a quorum of `members` directly, and `successor` would need a relay
@@ -74,8 +76,7 @@ extension Peers {
                 members.node(of: voter).map { $0 == leader || reaches($0) } ?? false
             }
         }
-        let relayAfter = heartbeats.relayAfter(now: now)
-        return hasDirectQuorum(id) { heartbeats.isFresh($0, now: now, bound: relayAfter) }
+        return hasDirectQuorum(id) { heartbeats.isDirect(to: $0, now: now) }
             && !hasDirectQuorum(successor) { heartbeats.isLinked(successor, to: $0) }
     }
 
@@ -102,8 +103,8 @@ extension Peers {
         let target = relayed.origin.receiver
         // The sender keeps this route only while it gets recent heartbeats.
         heartbeats.hurry()
-        let relayAfter = heartbeats.relayAfter(now: now)
-        guard heartbeats.isFresh(target, now: now, bound: relayAfter) else { return }
+        for end in [node, target] { heartbeats.noteWork(with: end) }
+        guard heartbeats.isDirect(to: target, now: now) else { return }
         let bytes = relayed.bytesEstimate
         guard heartbeats.takeRelayBudget(bytes, of: node, now: now) else {
             return reached(.relayBudgetSpent)

@@ -97,8 +97,8 @@ package final class IdleGroups {
             heartbeat.isClockDoubtful = loop.clock.isDoubtful(now: now)
             peers.send(.nodeHeartbeat(heartbeat), to: node)
         }
-        sendRegularMessages(
-            dueBy: peers.heartbeats.pace.next + timers.heartbeat, now: now)
+        guard peers.heartbeats.isRoundForAll else { return }
+        sendRegularMessages(dueBy: peers.heartbeats.pace.next + timers.heartbeat, now: now)
     }
 
     /// Sends the messages of each second early, so that they share the frames of the heartbeats.
