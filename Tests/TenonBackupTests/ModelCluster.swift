@@ -9,7 +9,7 @@ import TenonWire
 @testable import TenonBackup
 
 /// A cluster with a real state machine for each keyspace, and plain dictionaries as the truth.
-actor ModelCluster: BackupSource {
+actor ModelCluster: UndoCluster {
     typealias Content = [Bytes: StateReader.Record]
 
     private struct Space {
@@ -40,6 +40,14 @@ actor ModelCluster: BackupSource {
     /// The tablets that were asked for values, and the number from which they answer.
     private var meeting: (tablets: Set<TabletID>, count: Int) = ([], 0)
     private var skipsItem = false
+    private var hasClients = true
+    /// The version of each key's last put in the keyspace `default`.
+    private var versions: [Bytes: Timestamp] = [:]
+    /// The writes of other clients that come just before the next commits of an undo.
+    private var races: [[[Operation]]] = []
+    /// The number of further commits after which an undo loses its connection.
+    private var commitsLeft = Int.max
+    private(set) var notices: [UndoNotice] = []
     private var encryption: EncryptionPlan?
     private var keys: [KeyRecord] = []
     private(set) var custody = KeyCustody()
@@ -145,6 +153,9 @@ actor ModelCluster: BackupSource {
     func stop(at key: Bytes?, after pages: Int = 0) { outage = key.map { ($0, pages) } }
     func holdValues(untilAskedAtOnce tablets: Int) { meeting = ([], tablets) }
     func split(at borders: [Bytes]) { spaces[.default]?.borders = [""] + borders }
+    func stopClients() { hasClients = false }
+    func race(with writes: [[Operation]]...) { races = writes }
+    func disconnect(afterCommits count: Int) { commitsLeft = count }
     func skipAnItem(_ skips: Bool) { skipsItem = skips }
     func wait(_ span: TimeSpan) { now = Timestamp(now.wallTime.later(by: span)) }
 
@@ -191,6 +202,7 @@ actor ModelCluster: BackupSource {
     func write(_ steps: [Operation], to id: KeyspaceID) throws {
         try apply(.transaction(Transaction(conditions: [], then: steps)), to: id)
         for step in steps { follow(step, in: &content[id, default: [:]]) }
+        for key in steps.compactMap(\.key) where id == .default { versions[key] = now }
         history.append((now, content))
     }
 
@@ -246,6 +258,32 @@ actor ModelCluster: BackupSource {
             $0.key < $1.key
         }
     }
+
+    // MARK: UndoCluster
+
+    func commit(_ transaction: Transaction, in keyspace: String) throws -> Timestamp? {
+        for steps in races.isEmpty ? [] : races.removeFirst() { try write(steps, to: .default) }
+        guard commitsLeft > 0 else { throw TenonError(.unavailable, .notApplied, "no leader") }
+        precondition(transaction.operationCount <= Limits.transactionOperationsMax)
+        commitsLeft -= 1
+        let found = values(of: transaction.conditions.map(\.key), in: keyspace)
+        guard zip(transaction.conditions, found).allSatisfy({ $0.condition.holds(of: $1) }) else {
+            return nil
+        }
+        try write(transaction.then, to: .default)
+        return now
+    }
+
+    func values(of keys: [Bytes], in keyspace: String) -> [StoredValue?] {
+        keys.map { key in
+            content[.default]?[key].map {
+                StoredValue(bytes: $0.value, version: versions[key] ?? now)
+            }
+        }
+    }
+
+    func hold(_ isHeld: Bool, since version: Timestamp, in keyspace: String) {}
+    func announce(_ notice: UndoNotice) { notices.append(notice) }
 
     // MARK: BackupSource
 
@@ -315,7 +353,7 @@ actor ModelCluster: BackupSource {
         }
         do {
             // Clients write and tablets split between any two pages.
-            if ![.present, .middle].contains(request.subject), random.below(8) == 0 {
+            if ![.present, .middle].contains(request.subject), hasClients, random.below(8) == 0 {
                 try write(1)
             }
             return try page(request, of: id)

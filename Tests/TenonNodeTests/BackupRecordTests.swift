@@ -54,11 +54,12 @@ import Testing
         #expect(cluster.call(request).lastRefusal?.reason == .historyGone)
     }
 
-    @Test func `a second agent waits for five silent intervals, and then stops the first`() {
+    @Test func `a second agent waits for three silent intervals, and then stops the first`() {
         let second = BackupRecord(name: "main", agent: "second", run: 2, interval: .seconds(2))
         #expect(cluster.direct(.backup(.begin(record))) == nil)
+        cluster.run(for: .seconds(5))
         #expect(cluster.direct(.backup(.begin(second)))?.contains("has the agent first") == true)
-        cluster.run(for: .seconds(11))
+        cluster.run(for: .seconds(2))
         #expect(cluster.direct(.backup(.begin(second))) == nil)
         #expect(cluster.direct(.backup(.progress(record)))?.contains("taken over") == true)
     }

@@ -45,6 +45,7 @@ private enum Samples {
         .direct(.join(name: "n5", address: "a:1", locality: "", folder: folder, isWitness: true)),
         .monitor(.report), .monitor(.log), .direct(.recordDrill(drill)),
         .direct(.recordDrill(drill, report: ReportDigests(json: sha, page: sha, picture: sha))),
+        .direct(.beginUndo(UndoNotice(of: 2, at: Timestamp(5)...Timestamp(9), in: "shop"))),
         .direct(.recordVerification(VerificationRecord(tablets: 3, failed: 1))),
         .direct(.repair(.delay(.seconds(9)))), .direct(.repair(.pause(.zero))),
         .direct(.drain(node: "n1")), .direct(.undrain(node: "n1")),

@@ -52,6 +52,11 @@ extension TenonClient {
     }
 }
 
+extension BackupRecord {
+    /// The name of the record of a single backup, which has no schedule.
+    package static let onceName = "once"
+}
+
 extension Keyspace {
     /// Reads the expiries that the first keys of a range had at `version`. The window contains the
     /// first key, and ends at the latest with its tablet. The caller needs the verb `export`.

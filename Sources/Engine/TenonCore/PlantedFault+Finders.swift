@@ -12,7 +12,7 @@
                 .deafLeaderStays, .everyTimeoutRaisesTerm, .slowestVoterCounts,
                 .recoveryTearsTransactions,
                 .oldAuthorityTrusted, .deadClientAwaited, .newestLogicAtOnce, .backupSkipsPage,
-                .lastAddressForgotten, .logReaderAwaited:
+                .lastAddressForgotten, .logReaderAwaited, .undoOverwritesLaterWrite:
                 true
             default: false
             }
@@ -89,6 +89,7 @@
             case .recoveryKeyUnguarded, .laterKeysNotWrapped, .pruningIgnoresExports: true
             case .exportCountsAtOnce, .wrappedKeysOutliveDestruction: true
             case .backupKeepsDamagedBase, .restoredVersionsGoBack: true
+            case .undoTearsCommit, .undoMissesDeletedWrite: true
             case .witnessEntriesCut, .savedDirectoryIgnored, .unrecordedSplitIgnored: true
             case .closedReplicaLosesKeys, .masterKeyUnchecked, .rewrapCheckedByOldKey: true
             case .keylessNodeRuns, .noncesUnmasked: true

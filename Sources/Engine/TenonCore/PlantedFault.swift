@@ -559,6 +559,12 @@ package enum PlantedFault: Sendable {
     case backupKeepsDamagedBase
     /// A restore writes while the cluster's time is behind the backup (Rule B6).
     case restoredVersionsGoBack
+    /// An undo overwrites a key that was written again since the mistake (Rule B7).
+    case undoOverwritesLaterWrite
+    /// An undo reverts the other keys of a commit with a conflict (Rule B7).
+    case undoTearsCommit
+    /// An undo fills a key that was written and deleted during the undo (Rule B7).
+    case undoMissesDeletedWrite
     /// No node is judged by its progress (Rule R8).
     case sickNodePassesForHealthy
     /// A node is judged without a comparison with its peers (Rule R8).

@@ -40,7 +40,7 @@ extension DirectoryState {
             }
             return
         }
-        guard old.agent == new.agent || old.isSilent(at: time) else {
+        guard old.agent == new.agent || time >= old.silentFrom else {
             throw invalid(
                 "the backup \(old.name) has the agent \(old.agent): give another --name, or stop "
                     + "that agent and run `tenon backup end \(old.name)`")

@@ -69,6 +69,11 @@ extension DirectoryState {
         case .key(let order): try changeKeys(order, by: holder, at: time, &change)
         case .raiseLogic(let version): try require(version, of: programs, &change)
         case .backup(let order): change.put(try backups(after: order, at: time))
+        case .beginUndo(let notice):
+            let keyspace = try keyspace(named: notice.keyspace)
+            guard !keyspace.isDropped else { throw invalid("\(keyspace.name) is being dropped") }
+            // An empty change would be neither audited nor guarded.
+            change.put(keyspace)
         }
         return change
     }

@@ -202,6 +202,7 @@ extension DirectoryState {
             return GuardedAction(.drop, name).bound(to: directory.keyspace(named: name)?.id)
         case .alterKeyspace(let name, .lift):
             return directory.keyspace(named: name)?.lift == nil ? GuardedAction(.lift, name) : nil
+        case .beginUndo(let notice): return GuardedAction(.undo, notice.keyspace)
         case .key(.export): return GuardedAction(.exportKey)
         case .key(.custody(.setRecipient(let recipient))):
             return recipient.isSameKey(as: directory.custody.recipient)

@@ -8,8 +8,12 @@ package struct BackupRecord: Hashable, Sendable {
     /// The longest time for which a record holds history. Otherwise, a dead agent would fill the
     /// disks of the cluster.
     package static let holdMax = TimeSpan.seconds(3_600)
-    /// The number of intervals without an order after which an agent counts as gone.
-    private static let silentIntervalsMax = 5
+    /// The number of intervals by which a backup may be behind: its recovery point objective. The
+    /// alert `TenonBackupOld` has the same number.
+    package static let intervalsBehindMax = 5
+    /// The number of intervals without an order after which an agent counts as gone. The rest of
+    /// the objective is for the first round of the next agent.
+    private static let silentIntervalsMax = 3
 
     package var name: String
     /// The host of the agent and its target. An agent with the same text is its successor.
@@ -45,10 +49,14 @@ package struct BackupRecord: Hashable, Sendable {
         holds(at: time) && heldFrom < version
     }
 
-    /// Whether the agent has not reported for so long that another agent may take over.
-    package func isSilent(at time: WallTime) -> Bool {
-        time >= reportedAt.later(by: interval * BackupRecord.silentIntervalsMax)
-    }
+    /// The time from which another agent may take over, unless this one reports again.
+    package var silentFrom: WallTime { reportedAt.later(by: beat * Self.silentIntervalsMax) }
+
+    /// The recovery point objective: the age that the last complete round may have.
+    package var objective: TimeSpan { beat * Self.intervalsBehindMax }
+
+    /// Even the shortest rounds can take a second.
+    private var beat: TimeSpan { max(interval, .seconds(1)) }
 }
 
 /// The result of an agent's check of its files (Rule B5).

@@ -46,6 +46,8 @@ package enum DirectoryOrder: Hashable, Sendable {
     case raiseLogic(to: ClusterVersion)
     /// Changes the record of a backup.
     case backup(BackupOrder)
+    /// Announces an undo. The order changes nothing, but is audited and guarded.
+    case beginUndo(UndoNotice)
     /// Carries out a drain, a removal or a move, even if a keyspace then survives less (Rule R6).
     indirect case forced(DirectoryOrder)
 
@@ -117,6 +119,7 @@ package enum DirectoryOrder: Hashable, Sendable {
             writer.uint8(70)
             writer.identifier(version)
         case .backup(let order): nest(80, order.encode)
+        case .beginUndo(let notice): nest(81, notice.encode)
         case .forced(let order): nest(26, order.encode)
         }
     }
@@ -175,6 +178,7 @@ package enum DirectoryOrder: Hashable, Sendable {
         case 62: self = .recordVerification(try VerificationRecord(from: &reader))
         case 70: self = .raiseLogic(to: try reader.identifier(ClusterVersion.self))
         case 80: self = .backup(try BackupOrder(from: &reader))
+        case 81: self = .beginUndo(try UndoNotice(from: &reader))
         case 95: self = .key(try KeyOrder(from: &reader))
         default: throw .unknownKind(field: "directory order", value: UInt64(kind))
         }

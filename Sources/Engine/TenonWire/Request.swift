@@ -133,7 +133,10 @@ extension RequestBody {
     /// The cluster version that must be in force for this request (Rule U1).
     package var clusterVersion: ClusterVersion {
         switch self {
-        case .cut: .safeDefaults
+        case .cut, .direct(.beginUndo): .safeDefaults
+        case .direct(.access(.safeguard(.approve(let action, _)))),
+            .direct(.access(.safeguard(.withdraw(let action)))):
+            action.kind == .undo ? .safeDefaults : .first
         case .watch(let watch): watch.asksForPartners ? .safeDefaults : .first
         case .direct(.backup(.begin(let record))), .direct(.backup(.progress(let record))):
             record.check == nil ? .first : .safeDefaults

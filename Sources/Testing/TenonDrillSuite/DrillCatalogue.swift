@@ -58,7 +58,7 @@ package struct DrillPlan: Sendable {
         clientKill, slowResolver, logStall, hostLoss, dcLoss, cityLoss, homeReturn, twoCityLoss,
         majorityLoss,
         cityDestroyed,
-        upgrade, restore, everything,
+        upgrade, restore, undo, everything,
     ]
 
     static let leaderKill = DrillPlan(
@@ -266,6 +266,12 @@ package struct DrillPlan: Sendable {
         summary: "delete all keys, destroy all nodes, and restore the second before",
         injections: [.badDelete], tablets: 3, control: "backupSkipsPage", ownLoad: RestoreDrill.self
     )
+
+    static let undo = DrillPlan(
+        name: "undo",
+        summary: "undo a wrong delete and a wrong batch of puts beside live transfers",
+        injections: [.badWrites], tablets: 3, settings: ["retention=1s"],
+        control: "undoOverwritesLaterWrite", ownLoad: UndoDrill.self)
 
     package static func named(_ name: String) -> DrillPlan? { all.first { $0.name == name } }
 

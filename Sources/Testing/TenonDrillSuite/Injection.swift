@@ -139,6 +139,9 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// A client deletes all keys by mistake, and then all nodes are destroyed.
     case badDelete = "bad-delete"
 
+    /// A client deletes and overwrites keys by mistake, while others keep writing.
+    case badWrites = "bad-writes"
+
     /// A majority of the nodes is destroyed with all files. An operator recovers the survivors.
     case loseMajority = "lose-majority"
 
@@ -151,7 +154,8 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         case .hotRange, .burst, .rekey, .destroyInTurn: false
         case .kill, .silence, .pause, .drain, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
-            .abandon, .slowNames, .stalledLog, .move, .upgrade, .badDelete, .loseMajority:
+            .abandon, .slowNames, .stalledLog, .move, .upgrade, .badDelete, .badWrites,
+            .loseMajority:
             false
         default: true
         }
@@ -175,7 +179,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         case .burst, .everything: 60
         case .kill, .silence, .drain, .fill, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
-            .move, .badDelete, .loseMajority, .rekey:
+            .move, .badDelete, .badWrites, .loseMajority, .rekey:
             3
         }
     }

@@ -111,7 +111,7 @@ struct RestoreDrill: OwnLoadDrill {
         let (second, digest, deleted) = try await cluster.withBackupAgent(
             in: runner.folder, options
         ) { [self] _ in
-            try await awaitBackup(of: Timestamp(.now), client)
+            try await client.awaitBackup(of: Timestamp(.now), loggingIn: runner.folder)
             try await Task.sleep(for: .seconds(3))
             let second = Timestamp(
                 WallTime(milliseconds: (WallTime.now.milliseconds / 1_000 - 1) * 1_000))
@@ -119,7 +119,7 @@ struct RestoreDrill: OwnLoadDrill {
             try await keyspace.deleteAll()
             let deleted = Timestamp(.now)
             let digest = try await RestoreDrill.digest(of: keyspace, at: second)
-            try await awaitBackup(of: deleted, client)
+            try await client.awaitBackup(of: deleted, loggingIn: runner.folder)
             cluster.kill()
             return (second, digest, deleted)
         }
@@ -127,24 +127,6 @@ struct RestoreDrill: OwnLoadDrill {
         figures.digestBefore = digest
         figures.deletedAt = deleted.text
         return second
-    }
-
-    private func awaitBackup(of version: Timestamp, _ client: TenonClient) async throws {
-        var last = Timestamp.zero
-        var since = ContinuousClock.now
-        while case let record = try await client.describe().backups.first,
-            record?.completeThrough ?? .zero < version
-        {
-            if let held = record?.heldFrom, held > last { (last, since) = (held, .now) }
-            guard ContinuousClock.now < since + .seconds(60) else {
-                throw ClusterError.notServing(
-                    seconds: 60,
-                    reason: "the agent says: "
-                        + LocalFile.tail(runner.folder + "/agent.log", lines: 3))
-            }
-            // Nodes do not announce changes of the directory to clients.
-            try await Task.sleep(for: .milliseconds(100))
-        }
     }
 
     private mutating func restore(_ second: Timestamp, _ client: TenonClient) async throws {
@@ -200,21 +182,5 @@ extension RestoreDrill.Figures {
             "note: RPO and lost writes count only the writes up to the chosen second",
         ]
         return report
-    }
-}
-
-extension LocalCluster {
-    /// Runs `body` beside the agent of a backup, and then kills the agent. The agent writes
-    /// `backup` and `agent.log` in `folder`.
-    func withBackupAgent<Result>(
-        in folder: String, _ options: [String], _ body: (ProcessIdentity) async throws -> Result
-    ) async throws -> Result {
-        let agent = try ProcessLauncher.launch(
-            try executable(),
-            arguments: ["backup", "run", "--to", folder + "/backup"] + options + clientArguments,
-            log: folder + "/agent.log")
-        defer { agent.killAndReap() }
-        return try await withInterruptCleanUp(
-            { agent.killAndReap() }, body: { try await body(agent) })
     }
 }

@@ -3,6 +3,7 @@
 // ## Purpose
 //
 // This module copies a cluster to a folder or to an S3 store, and restores any second from there.
+// With the backup's history, it also undoes single commits in place.
 //
 //     cluster ─▶ BackupAgent ─▶ Round ─▶ PartWriter ─▶ files, then a manifest ─┐
 //                                                                              │ BackupTarget
@@ -34,6 +35,7 @@
 // - Restored values have higher versions than the last round (Rule B6).
 // - A restore checks all needed files before its first write, and reads all data back at the end.
 // - A restore never replaces a value that differs from the backup.
+// - An undo changes no key that was written again since the mistake (Rule B7).
 // - A backup is encrypted as a whole, or not at all (Rule B2).
 // - With a recovery key, each key is wrapped before a round uses it (Rule B3).
 // - Memory does not grow with the size of the data.
@@ -44,3 +46,4 @@
 // - `Catalog/Coverage.swift`: the versions that the parts cover, for each range of keys.
 // - `Agent/Round.swift`: the choice of the next parts, which several `Lanes` copy at one `Pace`.
 // - `Restore/StateReader.swift`: the merge of parts into the values at a version.
+// - `Undo/Undo.swift`: the course of an undo.

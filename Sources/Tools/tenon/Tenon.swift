@@ -80,7 +80,9 @@ struct Tenon: AsyncParsableCommand {
                     RepairCommand.self, Verify.self, ReportCommand.self, RecoverCommand.self,
                     UpgradeCommand.self, DeployCommand.self,
                 ]),
-            CommandGroup(name: "Backup", subcommands: [BackupCommand.self, RestoreCommand.self]),
+            CommandGroup(
+                name: "Backup",
+                subcommands: [BackupCommand.self, RestoreCommand.self, UndoCommand.self]),
             CommandGroup(
                 name: "Monitoring",
                 subcommands: [ConsoleCommand.self, Events.self, Slow.self, DebugCommand.self]),

@@ -74,6 +74,17 @@ package struct QueueKeys: Sendable {
         leased.appending(0, stamp, attempts).tenonBytes
     }
 
+    /// Returns the key under which running workers find a waiting message that has come back, because
+    /// they never look behind their position. Returns nil if `key` is no waiting message.
+    package static func returned(_ key: Bytes) -> Bytes? {
+        guard let parts = TupleCodec.decode(key), parts.count == 3, case .text(let name) = parts[0],
+            case .stamp = parts[2]
+        else { return nil }
+        let keys = QueueKeys(name: name)
+        return key.starts(with: keys.waiting.tenonBytes)
+            ? keys.dueAtOnce(parts[2], attempts: 0) : nil
+    }
+
     func failed(_ stamp: TupleKey.Part, because reason: String) -> Bytes {
         let start = String(String.UnicodeScalarView(reason.unicodeScalars.prefix(Self.reasonMax)))
         return failed.appending(stamp, start).tenonBytes

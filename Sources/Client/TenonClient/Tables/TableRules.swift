@@ -84,6 +84,15 @@ package struct TableRules: Sendable {
 
     private enum Section: Int, KeyPart { case records, entries, schema }
 
+    /// Describes the table to which a key would belong, without its ID and its indexes.
+    init?(withKey key: Bytes) {
+        guard let parts = TupleCodec.decode(key), parts.count >= 2,
+            case .text(let name) = parts[0], case .integer(let number) = parts[1],
+            Int(exactly: number).flatMap(Section.init(rawValue:)) != nil
+        else { return nil }
+        self.init(name: name, indexes: [], type: .json(id: IndexField(path: [], as: nil)))
+    }
+
     /// The prefix of all records.
     package var records: TupleKey { Self.records(ofTable: name) }
     /// The keys of the records, the entries and the schema.

@@ -54,6 +54,14 @@ package struct BusinessRequest: Sendable {
         return nil
     }
 
+    /// Whether a value has the form of a receipt.
+    package static func isReceipt(_ value: Bytes) -> Bool {
+        guard value.starts(with: #"{"request":""#) || value.starts(with: #"{"canonical":""#),
+            let head = try? value.decoded(as: Head.self)
+        else { return false }
+        return (head.request ?? head.canonical).flatMap { Base64.decode($0) }?.count == 32
+    }
+
     /// Returns the receipt of a success.
     package func receipt(result json: Bytes) -> Bytes {
         let canonical = canonicalDigest == digest ? "" : #""canonical":"\#(canonicalDigest)","#

@@ -122,6 +122,7 @@ extension DirectoryOrder {
         case .backup(.begin(let record)), .backup(.progress(let record)):
             ("backup run", "\(record.name) by \(record.agent)")
         case .backup(.end(let name)): ("backup end", name)
+        case .beginUndo(let notice): ("undo", notice.auditDetail)
         }
     }
 }

@@ -20,6 +20,8 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
         case exempt = 12
         /// Lets agents remove the rounds of backups that are older than a time.
         case prune = 13
+        /// Reverts commits (Rule B7). Only from ``ClusterVersion/safeDefaults`` on.
+        case undo = 14
 
         /// The name on the command line.
         package var name: String {
@@ -36,13 +38,14 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
             case .export: "export"
             case .exempt: "exempt"
             case .prune: "prune"
+            case .undo: "undo"
             }
         }
 
         /// The meanings of the action's arguments.
         package var parameters: [String] {
             switch self {
-            case .drop, .destroy, .lift: ["KEYSPACE"]
+            case .drop, .destroy, .lift, .undo: ["KEYSPACE"]
             case .release: ["KEYSPACE", "HOLD"]
             case .trim: ["RECORD"]
             case .backup: ["PRINCIPAL"]

@@ -23,7 +23,7 @@ package struct Finding: Hashable, Sendable {
         case tooFewCopies, policyMissed, moveBlocked
         case nodeSilent, nodeSlow, linkMissing, replicaDamaged, faultInjection
         case clockWrong, clockStopped, timeAhead
-        case backupDamaged
+        case backupDamaged, backupLate
         /// A warning of a node about itself or the rules.
         case node(NodeWarning.Kind)
 
@@ -33,6 +33,7 @@ package struct Finding: Hashable, Sendable {
                 .noTime, .notStarted, .restoring, .quotaReached, .tooFewCopies, .policyMissed,
                 .moveBlocked, .nodeSilent, .nodeSlow, .linkMissing, .replicaDamaged,
                 .faultInjection, .clockWrong, .clockStopped, .timeAhead, .backupDamaged,
+                .backupLate,
             ] + NodeWarning.Kind.allCases.filter { $0 != .quota }.map(Kind.node)
     }
 
@@ -71,7 +72,7 @@ extension Finding.Kind {
             .stopped
         case .tooFewCopies, .policyMissed, .moveBlocked: .atRisk
         case .nodeSilent, .nodeSlow, .linkMissing, .replicaDamaged, .faultInjection, .clockWrong,
-            .clockStopped, .timeAhead, .backupDamaged, .node:
+            .clockStopped, .timeAhead, .backupDamaged, .backupLate, .node:
             .warning
         }
     }
@@ -98,6 +99,7 @@ extension Finding.Kind {
         case .clockWrong, .clockStopped: "a-clock-is-wrong"
         case .timeAhead: "the-cluster-time-is-ahead"
         case .backupDamaged: "a-backup-is-damaged"
+        case .backupLate: "a-backup-is-old"
         case .node(.predictedFailure): "a-disk-is-slow"
         case .node(.diskFull): "a-disk-fills-up"
         case .node(.memory): "memory-is-short"

@@ -10,7 +10,7 @@ extension StatusReport {
         var (general, ofNodes) = ([Finding](), [Finding]())
         for finding in verdict?.findings ?? [] where finding.kind.severity == .warning {
             switch finding.kind {
-            case .node, .faultInjection, .backupDamaged: general.append(finding)
+            case .node, .faultInjection, .backupDamaged, .backupLate: general.append(finding)
             default: ofNodes.append(finding)
             }
         }

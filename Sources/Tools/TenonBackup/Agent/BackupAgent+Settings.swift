@@ -36,6 +36,9 @@ extension BackupAgent {
         var roundsPerSurvey = 60
 
         package init() {}
+
+        /// Returns the text by which the directory knows an agent of this host.
+        func agent(at target: any BackupTarget) -> String { "\(host):\(target)" }
     }
 
     /// The result of a round.

@@ -7,8 +7,6 @@ import TenonWire
 ///
 /// All durable state is in the target, so a new agent continues where the last manifest ends.
 package struct BackupAgent {
-    /// The name of the record of a single backup.
-    private static let onceName = "once"
     /// The number of tablets that are asked for their version at the same time.
     private static let questionsMax = 512
 
@@ -47,8 +45,8 @@ package struct BackupAgent {
         let name = catalog.label?.name ?? settings.name
         check = FileCheck(settings, continuing: catalog.checkState)
         record = BackupRecord(
-            name: settings.isOnce ? BackupAgent.onceName : name,
-            agent: "\(settings.host):\(target)",
+            name: settings.isOnce ? BackupRecord.onceName : name,
+            agent: settings.agent(at: target),
             run: UInt64.random(in: 1...UInt64.max), interval: settings.every)
         check.reviewStart(with: RoundInspector(catalog: catalog, target: target))
         // Without its earlier progress, the record would silence the alert about an old backup.
@@ -148,6 +146,9 @@ package struct BackupAgent {
         }
     }
 
+    /// The number by which the directory knows this process.
+    var runNumber: UInt64 { record.run }
+
     /// Deletes the backup's record, so that the cluster holds no history for this backup.
     package func end() async throws { _ = try await source.send(.end(record.name)) }
 
@@ -164,15 +165,17 @@ package struct BackupAgent {
                 if report.isCut || settings.isOnce { pause = .zero }
             } catch {
                 try Task.checkCancellation()
-                if (error as? TenonError)?.isLasting ?? ((error as? BackupError)?.kind == .refused)
-                {
-                    throw error
-                }
-                guard observe(.failure(error)) else { throw error }
+                guard Self.mayPass(error), observe(.failure(error)) else { throw error }
                 pause = min(pause, .seconds(settings.isOnce ? 1 : 5))
             }
             try await Task.sleep(until: begin + pause)
         }
+    }
+
+    /// Whether a later attempt can succeed without a person.
+    static func mayPass(_ error: any Error) -> Bool {
+        if let error = error as? TenonError { return !error.isLasting }
+        return (error as? BackupError)?.kind != .refused && !(error is CancellationError)
     }
 
     /// Copies one round, writes its manifest, and removes obsolete rounds.
@@ -183,6 +186,8 @@ package struct BackupAgent {
         let outcome: Round.Outcome
         let manifest: Manifest
         do {
+            let reports = reportWhileFilesGrow(in: round)
+            defer { reports.cancel() }
             outcome = try await round.copy(after: catalog)
             manifest = try await self.manifest(of: round, parts: outcome.parts)
         } catch {
@@ -219,6 +224,20 @@ package struct BackupAgent {
             isCut: outcome.isCut || beginsAgain,
             problems: flaws + silent + outcome.problems + upkeepProblems, isWhole: flaws.isEmpty,
             keyWarning: keyWarning)
+    }
+
+    /// Keeps a second agent from taking over a long round that makes progress.
+    private func reportWhileFilesGrow(in round: Round) -> Task<Void, any Error> {
+        Task { [source, record] in
+            var known = 0
+            while true {
+                try await Task.sleep(for: max(record.interval, .seconds(1)).duration)
+                let count = round.files.count
+                if exchange(&known, with: count) < count {
+                    _ = try? await source.send(.progress(record))
+                }
+            }
+        }
     }
 
     /// Throws if the label has changed, because a restore would then refuse the new round.
@@ -338,7 +357,7 @@ package struct BackupAgent {
         directory.keyspaces.removeAll { !served.contains($0.id) }
         let tablets = directory.tablets.filter { !$0.keyspace.isSystem }
         let versions = try await tablets.map(width: BackupAgent.questionsMax) { [source] in
-            try await source.presentVersion(of: $0)
+            try await source.presentVersion(ifAnswering: $0)
         }
         guard let through = versions.compactMap(\.self).max(), through > catalog.newest ?? .zero
         else { throw TenonError(.unavailable, .notApplied, "no tablet names a new version") }
@@ -428,25 +447,5 @@ package struct BackupAgent {
         record.completeThrough =
             check.isBroken(catalog) ? .zero : max(record.completeThrough, complete)
         record.check = directory.logic.inForce >= .safeDefaults ? check.result : nil
-    }
-}
-
-extension BackupSource {
-    /// Returns the present version of a tablet's leader; nil if no leader answers.
-    fileprivate func presentVersion(of tablet: TabletDescriptor) async throws -> Timestamp? {
-        var (keys, newest) = (tablet.keys, Timestamp.zero)
-        do throws(TenonError) {
-            // After a split, the keys have several leaders.
-            while true {
-                let request = BackupRequest(.present, of: keys, after: nil, through: .zero)
-                let page = try await backupPage(request, of: tablet.keyspace)
-                newest = max(newest, page.present)
-                guard let next = page.next else { return newest }
-                keys.lower = next
-            }
-        } catch {
-            guard error.kind != .denied, error.kind != .cancelled else { throw error }
-            return nil
-        }
     }
 }

@@ -55,6 +55,30 @@ extension TenonClient: BackupSource {
 }
 
 extension BackupSource {
+    /// Returns a version that includes each acknowledged write to `keys`, from their leaders.
+    func presentVersion(of keys: KeyInterval, in keyspace: KeyspaceID) async throws(TenonError)
+        -> Timestamp
+    {
+        var (keys, newest) = (keys, Timestamp.zero)
+        while true {
+            let request = BackupRequest(.present, of: keys, after: nil, through: .zero)
+            let page = try await backupPage(request, of: keyspace)
+            newest = max(newest, page.present)
+            guard let next = page.next else { return newest }
+            keys.lower = next
+        }
+    }
+
+    /// Returns the present version of a tablet's keys; nil if a leader does not answer.
+    func presentVersion(ifAnswering tablet: TabletDescriptor) async throws -> Timestamp? {
+        do throws(TenonError) {
+            return try await presentVersion(of: tablet.keys, in: tablet.keyspace)
+        } catch {
+            guard error.kind != .denied, error.kind != .cancelled else { throw error }
+            return nil
+        }
+    }
+
     /// Throws if the cluster denies the access rules or the audit log.
     func requireAuditor(in directory: Directory) async throws {
         guard try await accessRules() != nil else { throw BackupError.noAuditor }

@@ -51,12 +51,15 @@ extension Catalog {
     }
 
     /// Returns a catalog with the files of the rounds that restore `keyspaces` at `version`.
-    func excerpt(for keyspaces: [KeyspaceID], at version: Timestamp, in target: any BackupTarget)
-        async throws -> Catalog
-    {
+    ///
+    /// - Parameter end: a version up to which the caller also needs the later rounds.
+    func excerpt(
+        for keyspaces: [KeyspaceID], at version: Timestamp, through end: Timestamp = .zero,
+        in target: any BackupTarget
+    ) async throws -> Catalog {
         let parts = keyspaces.flatMap { RestorePlan($0, at: version, in: self)?.parts ?? [] }
         let starts = parts.map { stretches[$0.id.manifest].first }
-        let (first, last) = (starts.reduce(version, min), starts.reduce(version, max))
+        let (first, last) = (starts.reduce(version, min), starts.reduce(max(version, end), max))
         let following = names.drop { Timestamp(inName: $0) ?? .zero < first }
         let inside = following.prefix { Timestamp(inName: $0) ?? .zero < last }
         var excerpt = Catalog(.files, label: label)

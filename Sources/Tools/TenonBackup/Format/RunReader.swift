@@ -2,12 +2,11 @@ import TenonCompression
 import TenonCore
 
 /// Reads the items of a run that lie in a range of keys. ``RunWriter`` describes the files.
-final class RunReader {
+final class RunReader: ItemRun {
     /// The largest frame: a full frame, and one more item of the largest size.
     private static let frameBytesMax =
         RunWriter.frameBytes + Limits.valueBytesMax + 2 * Limits.keyBytesMax
 
-    /// The item at the reader's place; nil before the first ``advance()``, and at the end.
     private(set) var current: BackupItem?
     private let target: any BackupTarget
     private let keys: KeyInterval
@@ -18,15 +17,23 @@ final class RunReader {
     private var offset = 0
     private var buffer = Bytes()
     private var frame = ByteReader([])
+    /// The first key that the caller needs; nil after the search for its file.
+    private var wanted: Bytes?
 
-    init(_ files: [StoredFile], keys: KeyInterval, readBytes: Int, in target: any BackupTarget) {
+    /// - Parameter wanted: lets the reader skip the files that have only lower keys.
+    init(
+        _ files: [StoredFile], keys: KeyInterval, from wanted: Bytes = Bytes(), readBytes: Int,
+        in target: any BackupTarget
+    ) {
         self.files = files[...]
+        self.wanted = wanted > keys.lower ? wanted : nil
         self.keys = keys
         self.readBytes = readBytes
         self.target = target
     }
 
     func advance() async throws {
+        if let key = wanted.take() { try await skipFiles(before: key) }
         do {
             while frame.isAtEnd, !files.isEmpty { try await readFrame() }
             let item = frame.isAtEnd ? nil : try BackupItem(from: &frame)
@@ -37,6 +44,22 @@ final class RunReader {
             if current == nil { (files, buffer, frame) = ([], Bytes(), ByteReader([])) }
         } catch let error as DecodingError {
             throw BackupError(.damaged, "\(target)/\(files.first?.name ?? "") is damaged: \(error)")
+        }
+    }
+
+    /// Finds the last file that begins below `key`, by a binary search.
+    private func skipFiles(before key: Bytes) async throws {
+        var end = files.endIndex
+        while end - files.startIndex > 1 {
+            let middle = (files.startIndex + end) / 2
+            let probe = RunReader(
+                [files[middle]], keys: .everything, readBytes: RunWriter.frameBytes, in: target)
+            try await probe.advance()
+            if let first = probe.current?.key, first < key {
+                files = files[middle...]
+            } else {
+                end = middle
+            }
         }
     }
 

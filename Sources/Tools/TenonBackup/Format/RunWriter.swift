@@ -67,6 +67,9 @@ final class RoundFiles: Sendable {
         self.target = target
     }
 
+    /// The number of files that were begun.
+    var count: Int { names.withLock { $0.count } }
+
     func write(_ bytes: Bytes, of keyspace: KeyspaceID = .directory) async throws -> StoredFile {
         let name = names.withLock { names in
             names.append(prefix + String(names.count + 1))

@@ -6,21 +6,29 @@ struct RestorePlan: Sendable {
     /// For each range of keys, the newest values that are not above ``version``. The ranges are
     /// sorted, and cover all keys.
     let bases: [(keys: KeyInterval, chain: Coverage.Chain)]
-    /// The parts with these values, and with the changes from there to ``version``.
+    /// The parts with these values, and with the changes from there to ``end``.
     let parts: [(id: PartID, part: Part)]
+    /// The version up to which the parts have all changes.
+    let end: Timestamp
 
     /// Returns nil if the catalog lacks values or changes.
-    init?(_ keyspace: KeyspaceID, at version: Timestamp, in catalog: Catalog) {
+    ///
+    /// - Parameter withLaterChanges: whether the changes go on to the last round, or to a gap.
+    init?(
+        _ keyspace: KeyspaceID, at version: Timestamp, in catalog: Catalog,
+        withLaterChanges: Bool = false
+    ) {
         let spans = catalog.coverage(of: keyspace, upTo: version).spans
         let bases = spans.compactMap { span in span.chain.map { (keys: span.keys, chain: $0) } }
         guard bases.count == spans.count, bases.allSatisfy({ $0.chain.through >= version }) else {
             return nil
         }
+        let end = withLaterChanges ? bases.map(\.chain.through).min() ?? version : version
         func isNeeded(_ part: Part, _ id: PartID) -> Bool {
             guard let after = part.after?.wrappedValue else {
                 return bases.contains { $0.chain.base == id }
             }
-            return after < version
+            return after < end
                 && bases.contains {
                     $0.chain.baseVersion < part.through && !$0.keys.clipped(to: part.keys).isEmpty
                 }
@@ -32,18 +40,18 @@ struct RestorePlan: Sendable {
                 if isNeeded(part, id) { parts.append((id, part)) }
             }
         }
-        (self.version, self.bases, self.parts) = (version, bases, parts)
+        (self.version, self.bases, self.parts, self.end) = (version, bases, parts, end)
     }
 
     var files: [StoredFile] { parts.flatMap(\.part.files) }
 
     /// Divides all keys into up to `count` ranges of about equal size, for separate readers.
     ///
-    /// A part can be read only from its start, so each of its ranges reads it again. There are
+    /// A file can be read only from its start, so each range may read a part again. There are
     /// fewer ranges if this would add more than a quarter to the reads, or too many buffers.
     ///
     /// - Parameter runsMax: the number of lists of files that all readers may have open.
-    func ranges(atMost count: Int, runsMax: Int = StateReader.runsMax) -> [KeyInterval] {
+    func ranges(atMost count: Int, runsMax: Int = RunMerge.runsMax) -> [KeyInterval] {
         let sizes = parts.map { _, part in
             (part: part, bytes: part.files.reduce(0) { $0 + $1.bytes })
         }

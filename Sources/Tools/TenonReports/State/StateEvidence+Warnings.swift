@@ -18,7 +18,7 @@ extension StateEvidence {
     /// Returns the claim that a finding contradicts; nil if a claim states the finding by itself.
     private static func claim(of kind: Finding.Kind) -> String? {
         switch kind {
-        case .nodeSilent, .faultInjection, .tooFewCopies, .policyMissed: nil
+        case .nodeSilent, .faultInjection, .tooFewCopies, .policyMissed, .backupLate: nil
         case .backupDamaged, .node(.backupKey), .node(.plainBackups): "backups"
         case .node(.masterKey), .node(.certificate), .node(.coreDumps): "encryption"
         case .node(.acknowledgement): "survival"

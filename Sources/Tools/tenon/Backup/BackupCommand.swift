@@ -36,9 +36,14 @@ struct BackupLocation: ParsableArguments {
 
     /// - Parameter stored: the content of ``keys``, if the caller has read it.
     func target(_ stored: StoredKeys? = nil) async throws -> any BackupTarget {
-        try await BackupLocation.target(at: from).unlocked(by: stored ?? StoredKeys(paths: keys)) {
-            Console.note("warning: " + $0)
-        }
+        try await BackupLocation.target(at: from, openedBy: stored ?? StoredKeys(paths: keys))
+    }
+
+    /// Returns an existing backup, which may be encrypted.
+    static func target(at location: String, openedBy keys: StoredKeys) async throws
+        -> any BackupTarget
+    {
+        try await target(at: location).unlocked(by: keys) { Console.note("warning: " + $0) }
     }
 
     /// Returns the target at a location. Its warnings go to standard error.

@@ -19,8 +19,11 @@ extension BackupCommand {
                 agent checks its files, and makes a full backup if a needed file is damaged. With \
                 --once, the exit code is 1 if any round is damaged, or no stored key opens the new one.
 
+                A second agent with the same location waits, and takes over when the first one has \
+                been silent for three rounds.
+
                 EXAMPLES
-                  tenon backup run --to /srv/backup --keep 30d
+                  tenon backup run --to /srv/backup --rpo 60s --keep 30d
                   tenon backup run --to s3://bank/tenon --once
                 """)
 
@@ -29,7 +32,13 @@ extension BackupCommand {
         var to: String
         @Option(help: .time("The time between rounds, up to 10m (default: 60s)."))
         var every: TimeOption?
-        @Option(help: .time("The time between full backups (default: 24h)."))
+        @Option(
+            help: .time(
+                "The recovery point objective, from 5s to 50m. Sets --every to a fifth of it."))
+        var rpo: TimeOption?
+        @Option(
+            help: .time(
+                "The time between full backups (default: 24h; less with an --rpo below 60s)."))
         var fullEvery: TimeOption?
         @Option(help: .time("Remove rounds that only older times need (default: keep all)."))
         var keep: TimeOption?
@@ -49,14 +58,29 @@ extension BackupCommand {
             try require(
                 every?.span ?? .zero <= .seconds(600),
                 "--every must be at most 10m. For rare backups, use --once.")
+            guard let rpo = rpo?.span else { return }
+            try require(every == nil && !once, "Give only one of --rpo, --every and --once.")
+            try require(
+                (TimeSpan.seconds(5)...TimeSpan.seconds(3_000)).contains(rpo),
+                "--rpo must be from 5s to 50m.")
         }
+
+        /// A restore has a buffer for each round since the last full backup.
+        private static let roundsPerFullMax = 7_200
 
         private var settings: BackupAgent.Settings {
             var settings = BackupAgent.Settings()
             settings.name = name
             settings.isOnce = once
             settings.host = ProcessInfo.processInfo.hostName
-            settings.every = every?.span ?? settings.every
+            // The metric of the interval has whole seconds.
+            let share = rpo.map {
+                $0.span.wholeMilliseconds / 1_000 / BackupRecord.intervalsBehindMax
+            }
+            settings.every = every?.span ?? share.map(TimeSpan.seconds) ?? settings.every
+            if rpo != nil {
+                settings.fullEvery = min(settings.fullEvery, settings.every * Self.roundsPerFullMax)
+            }
             settings.fullEvery = fullEvery?.span ?? settings.fullEvery
             settings.keep = keep?.span
             settings.bytesPerSecond = rate?.bytes ?? settings.bytesPerSecond
@@ -70,13 +94,11 @@ extension BackupCommand {
             _ = nice(10)
             try await connection.withClient(defaultTimeout: .seconds(10), locality: locality) {
                 let target = try BackupLocation.target(at: to)
-                var agent = try await BackupAgent(from: $0, to: target, settings)
                 guard once else {
-                    return try await agent.run {
-                        show($0)
-                        return true
-                    }
+                    return try await AgentTurns(of: $0, at: target, settings)
+                        .run(note: Console.note, observe: show)
                 }
+                var agent = try await BackupAgent(from: $0, to: target, settings)
                 try await runOnce(&agent)
             }
         }

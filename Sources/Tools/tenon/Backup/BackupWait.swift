@@ -24,7 +24,7 @@ struct BackupWait {
         let remedy = { (backup: BackupRecord) in
             "if its agent \(backup.agent) is down, start it, or run `tenon backup end \(backup.name)`"
         }
-        if let silent = awaited.first(where: { $0.isSilent(at: now) }) {
+        if let silent = awaited.first(where: { now >= $0.reportedAt.later(by: $0.objective) }) {
             Console.progressEnded()
             throw Exit.negative.reporting(
                 "keyspace \(keyspace.name) refuses clients, but its data and its name stay for up to "

@@ -12,9 +12,9 @@ struct ApprovalCommand: AsyncParsableCommand {
         abstract: "Require two persons for actions that cannot be undone.",
         discussion: """
             One person approves, and another person acts. The rule covers `keyspace drop`, \
-            `keyspace destroy`, `keyspace release`, `audit trim`, `key export`, `approval off` and \
-            `recover`. Each of them has --dry-run. It also covers `keyspace alter --ack majority \
-            --force`. The agent of an encrypted backup needs two approvals.
+            `keyspace destroy`, `keyspace release`, `audit trim`, `key export`, `approval off`, \
+            `undo` and `recover`. Each of them has --dry-run. It also covers `keyspace alter --ack \
+            majority --force`. The agent of an encrypted backup needs two approvals.
 
             EXAMPLES
               tenon approval on alice bob carol
