@@ -19,6 +19,21 @@ struct ProcessorMeterTests {
         #expect(percent(loop: 100, process: 126, milliCores: 0) == 5)
     }
 
+    @Test func `only a small, full quota with a busy loop slows the jobs down`() {
+        func isContested(loop: UInt64, process: UInt64, milliCores: Int = 100) -> Bool {
+            let start = ProcessorMeter.Reading(loop: 5, process: 9, at: .zero)
+            let end = ProcessorMeter.Reading(
+                loop: 5 + loop * 1_000, process: 9 + process * 1_000, at: .zero + .seconds(1))
+            return end.isQuotaContested(since: start, milliCores: milliCores)
+        }
+        #expect(isContested(loop: 35, process: 80))
+        #expect(!isContested(loop: 34, process: 100) && !isContested(loop: 70, process: 79))
+        #expect(!isContested(loop: 900, process: 1_000, milliCores: 1_000))
+        #expect(!isContested(loop: 900, process: 1_000, milliCores: 0))
+        #expect(SlicePace(parts: 8).pause(after: 2_000, milliCores: 100) == 158_000)
+        #expect(SlicePace(parts: 8).pause(after: 20_000, milliCores: 100) == 500_000)
+    }
+
     @Test func `a quota counts with its fraction of a core`() {
         let files = [
             "/proc/self/status": "Cpus_allowed_list:\t0-7\n", "/proc/self/cgroup": "0::/\n",

@@ -151,7 +151,7 @@ enum PlanLedger {
 
     /// The IDs of all requirements, in the order of the table.
     static let requirements: [String] = [
-        ("A", 12), ("B", 16), ("C", 9), ("D-", 7), ("E", 6), ("F", 15), ("G", 5), ("H", 5),
+        ("A", 12), ("B", 17), ("C", 9), ("D-", 7), ("E", 6), ("F", 15), ("G", 5), ("H", 5),
         ("I", 2), ("J", 3),
     ].flatMap { group, count in (1...count).map { "\(group)\($0)" } }
 

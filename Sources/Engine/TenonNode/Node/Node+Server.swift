@@ -1,6 +1,6 @@
 import TenonControl
 package import TenonCore
-import TenonNodeLoop
+package import TenonNodeLoop
 import TenonPeers
 import TenonReplica
 import TenonReplicaHost
@@ -50,6 +50,12 @@ extension Node {
     /// Notes that the node has been full for a moment. It then counts as full until a second is
     /// calm. No report has the moment, so it moves no tablet.
     package func observeSurge() { loop.isFull = true }
+
+    /// Whether nothing waits for the store jobs of a job's tablet, so that the server may slow them.
+    package func mayPause(after job: BackgroundJob) -> Bool {
+        guard case .tablet(let id) = job.keys.first else { return false }
+        return tablets.peek(id)?.mayPauseStoreWork ?? false
+    }
 
     /// Replaces the server's warnings in the status, for example about certificates.
     package func setServerWarnings(_ warnings: [NodeWarning]) {

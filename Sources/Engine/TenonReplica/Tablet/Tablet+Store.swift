@@ -41,6 +41,15 @@ extension Tablet {
     /// Whether a flush is wanted or runs.
     var isFlushUnderWay: Bool { storeWork.isFlushWanted || !store.canFreeze }
 
+    /// Whether the store's jobs may take their time: they keep up with the writes, and no split,
+    /// snapshot or lack of space waits for them.
+    package var mayPauseStoreWork: Bool {
+        let (frozen, full) = (store.frozenBytes, store.configuration.memtableBytesMax)
+        let isRoutine = (frozen == 0 || frozen >= full) && store.memtableBytes - frozen < full
+        return isRoutine && !storeWork.isFlushWanted && !storeWork.isReserved
+            && storeWork.checkpointFor == nil && split.waiting == nil && !wantsFlushForSplit
+    }
+
     /// Whether a flush has something to write, and can do so now (see ``FlushTurns``).
     var needsFlushTurn: Bool {
         store.flushed?.index != machine.appliedIndex && problem == nil && !applying.isPaused

@@ -13,6 +13,8 @@ struct JobThreads: Sendable {
     private let readers: LaneThreads
     private let urgent: LaneThreads
     private let bulk: LaneThreads
+    private let urgentPace = SlicePace(parts: 6)
+    private let bulkPace = SlicePace(parts: 10)
 
     init(_ widths: LaneWidths) {
         readers = LaneThreads(count: widths[.read])
@@ -28,12 +30,24 @@ struct JobThreads: Sendable {
         bulk.start(as: .compaction, niceness: 10)
     }
 
+    /// Limits flushes and compactions to their shares of a quota; nil ends the limit.
+    func share(milliCores: Int?) {
+        for pace in [urgentPace, bulkPace] { pace.share(milliCores: milliCores) }
+    }
+
     /// Runs `job` on a thread of its lane, then calls `done` on the same thread.
-    func perform(_ job: BackgroundJob, _ done: @escaping @Sendable (JobOutcome) -> Void) {
+    ///
+    /// - Parameter mayPause: whether `done` may come late, to slow a flush or a compaction down.
+    func perform(
+        _ job: BackgroundJob, mayPause: Bool = false,
+        _ done: @escaping @Sendable (JobOutcome) -> Void
+    ) {
+        let pace = job.lane == .urgent ? urgentPace : job.lane == .bulk ? bulkPace : nil
+        pace?.noteArrival()
         // `done` is part of the job, so the outcomes for a key also arrive in order.
         var reporting = job
         reporting.perform = {
-            done(job.perform())
+            done(pace?.run(job.perform, mayPause: mayPause) ?? job.perform())
             return .done
         }
         switch job.lane {

@@ -132,7 +132,11 @@ final class NodeDriver: @unchecked Sendable {
         if let percent = processor.measureIfDue(now: now) {
             node.observe(busyPercent: percent, milliCores: processor.usableMilliCores)
         }
+        let contested = processor.contestedMilliCores
         if processor.findsSurge(now: now) { node.observeSurge() }
+        if processor.contestedMilliCores != contested {
+            jobThreads.share(milliCores: processor.contestedMilliCores)
+        }
         if node.wantsAnotherTurn { wantTurn() } else { setTimer(now: now) }
     }
 
@@ -191,7 +195,7 @@ final class NodeDriver: @unchecked Sendable {
 
     private func start(_ job: BackgroundJob) {
         let loop = self.loop
-        jobThreads.perform(job) { outcome in
+        jobThreads.perform(job, mayPause: node.mayPause(after: job)) { outcome in
             loop.execute {
                 self.node.jobFinished(job.id, outcome, now: self.clock.now)
                 self.wantTurn()

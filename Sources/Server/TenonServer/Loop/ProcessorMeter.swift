@@ -24,6 +24,17 @@ struct ProcessorMeter {
             let ofProcess = milliCores > 0 ? used / UInt64(milliCores) : 0
             return Int(min(100, max(ofLoop, ofProcess)))
         }
+
+        /// Whether the process has used up a quota below one core, of which the loop has needed much.
+        func isQuotaContested(since earlier: Reading, milliCores: Int) -> Bool {
+            guard (1..<1_000).contains(milliCores) else { return false }
+            var ofLoop = self
+            ofLoop.process = earlier.process + loop - min(loop, earlier.loop)
+            let percent = busyPercent(since: earlier, milliCores: milliCores)
+            return LoadReport.isFull(at: percent, wasFull: false)
+                && ofLoop.busyPercent(since: earlier, milliCores: milliCores)
+                    >= LoadReport.workingPercent
+        }
     }
 
     private let workers: WorkerThreads?
@@ -34,6 +45,8 @@ struct ProcessorMeter {
     private var last: Reading?
     private var glances = Cadence(.milliseconds(200))
     private var lastGlance: Reading?
+    /// The quota in thousandths of a core, if it was contested at the last look; otherwise nil.
+    private(set) var contestedMilliCores: Int?
 
     init(workers: WorkerThreads?) { self.workers = workers }
 
@@ -62,7 +75,10 @@ struct ProcessorMeter {
         let reading = reading(at: now)
         defer { lastGlance = reading }
         guard let lastGlance else { return false }
-        let percent = reading.busyPercent(since: lastGlance, milliCores: usableMilliCores)
+        let quota = usableMilliCores
+        let percent = reading.busyPercent(since: lastGlance, milliCores: quota)
+        contestedMilliCores =
+            reading.isQuotaContested(since: lastGlance, milliCores: quota) ? quota : nil
         return LoadReport.isFull(at: percent, wasFull: false)
     }
 
