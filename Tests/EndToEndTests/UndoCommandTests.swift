@@ -83,6 +83,9 @@ struct UndoCommandTests {
         try await TestCluster.with(nodes: 1, options: [Patience.retention]) { cluster in
             try await cluster.succeed("put", "a", "good")
             let mistake = try version(in: await cluster.succeed("put", "a", "wrong"))
+            let unix = try await cluster.failure(
+                "undo", "--all-keys", "--since", "1900000000", "--dry-run")
+            #expect(unix.contains("must be a version"))
             let bob = try await cluster.client("bob", roles: "auditor")
             try await cluster.succeed("approval", "on", "admin", "bob")
             let dry = try await undo(mistake, cluster, "--dry-run")

@@ -206,6 +206,20 @@ actor ModelCluster: UndoCluster {
         history.append((now, content))
     }
 
+    /// Deletes the values of the keyspace `default` that are due, as its leader would.
+    func expire() throws {
+        let due = content[.default, default: [:]].values.compactMap { record -> Expiry? in
+            guard let due = record.due, due <= now, let version = versions[record.key] else {
+                return nil
+            }
+            return Expiry(
+                due: due, recordedAt: version, place: 0, key: record.key, version: version)
+        }
+        try apply(.expire(due.sorted { $0.key < $1.key }), to: .default)
+        for expiry in due { content[.default]?[expiry.key] = nil }
+        history.append((now, content))
+    }
+
     private func key() -> Bytes { Bytes("k\(random.below(120))") }
 
     private func operation() -> Operation {

@@ -55,6 +55,8 @@ import Testing
         #expect(refused.obstacles == [.conflict] && refused.conflicts == ["a", "b", "c"])
         #expect(try await stage.undo(mistake) { $0.partly = [mistake] }.results == [.undoneInPart])
         #expect(await stage.values() == ["a": "new", "d": "1"])
+        let again = try await stage.undo(mistake) { $0.partly = [mistake] }
+        #expect(again.conflicts == refused.conflicts && again.changes == [])
     }
 
     @Test func `a commit that stays keeps the older commits of its keys`() async throws {
@@ -105,6 +107,21 @@ import Testing
         let last = try await stage.write(.deleteRange(from: "a", to: "c"))
         try await stage.write(.put("b", "2"))
         #expect(try await stage.undo(first, through: last).results == [.stays, .stays])
+    }
+
+    @Test func `the end of a wrong TTL is no conflict, but an earlier deletion is`() async throws {
+        let stage = try await UndoStage(["a": "1", "b": "1"])
+        func expiring(_ key: Bytes) -> Operation {
+            .putExpiring(key: key, value: "wrong", lifetime: .seconds(5))
+        }
+        let first = try await stage.write(expiring("a"), expiring("new"))
+        let last = try await stage.write(expiring("b"))
+        try await stage.write(.delete("b"))
+        await stage.cluster.wait(.seconds(5))
+        try await stage.cluster.expire()
+        #expect(try await stage.undo(first, through: last).results == [.undone, .stays])
+        #expect(await stage.records() == ["a": .init(key: "a", value: "1")])
+        #expect(try await stage.undo(first).results == [.undoneEarlier])
     }
 
     @Test func `a commit that wrote beyond the chosen keys stays without consent`() async throws {

@@ -18,7 +18,7 @@ extension Directory {
             Finding(
                 kind: .backupLate,
                 reason: "the backup \(backup.name) misses its RPO of \(backup.objective.text): it "
-                    + "ends at \(backup.completeThrough.text), and its agent is \(backup.agent)",
+                    + "ends at \(backup.completeThrough.text), so start or check its agent \(backup.agent)",
                 remedies: [.look(["backup", "list", "--from", "BACKUP"])])
         }
     }

@@ -53,6 +53,7 @@ struct CommitReview {
             case .reversed(let version)
             where own.mayHave(version) && (isInPieces || isPartAllowed) && !hasOpenStep:
                 (reversed, isBegun) = (reversed + 1, true)
+            case .reversed where isPartAllowed && tableKey == nil: reversed += 1
             case .reversed(let version) where isReversed && !hasOpenStep:
                 reversed += 1
                 firstGuess = firstGuess ?? (step.key, version)

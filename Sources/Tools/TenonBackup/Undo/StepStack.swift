@@ -4,7 +4,7 @@ import TenonCore
 ///
 /// A chosen commit pushes its step. A later write that brings back the value below the top step
 /// pops this step, so a repeated undo recognises its earlier writes. Any other write overwrites all
-/// steps on the stack.
+/// steps on the stack, except for the end of a TTL that the top step's commit has set.
 struct StepStack {
     private var steps: [(commit: Timestamp, step: UndoStep)] = []
     /// The indexes of the open steps.
@@ -14,6 +14,8 @@ struct StepStack {
     /// The number of steps below a pop that no undo has written, and the version of that pop. Such
     /// a write is a good one that has met an old value by chance, so no step may be written over it.
     private var buried: (count: Int, version: Timestamp)?
+    /// The steps whose values have expired.
+    private var expired: Set<Int> = []
 
     var isEmpty: Bool { stack.isEmpty }
 
@@ -26,6 +28,12 @@ struct StepStack {
     /// Follows a write that is not chosen.
     mutating func follow(_ write: KeyWrites.Write, mayBeOwn: Bool) {
         let previous = popped.take()
+        if write.value == nil, let top = stack.last, let due = steps[top].step.after?.due,
+            due <= write.version, expired.insert(top).inserted
+        {
+            if steps[top].step.before == nil { stack.removeLast() }
+            return
+        }
         if let top = stack.last, steps[top].step.before?.bytes == write.value?.bytes {
             steps[top].step.state = .reversed(write.version)
             popped = stack.removeLast()
@@ -42,12 +50,14 @@ struct StepStack {
         }
     }
 
-    /// Returns all steps with their states.
+    /// Returns the steps with their states, without those that an expiry has made needless.
     mutating func finish() -> [(commit: Timestamp, step: UndoStep)] {
-        guard let buried else { return steps }
-        for place in stack where place < buried.count {
-            steps[place].step.state = .overwritten(buried.version)
+        if let buried {
+            for place in stack where place < buried.count {
+                steps[place].step.state = .overwritten(buried.version)
+            }
         }
-        return steps
+        return steps.indices.filter { !expired.contains($0) || steps[$0].step.before != nil }
+            .map { steps[$0] }
     }
 }

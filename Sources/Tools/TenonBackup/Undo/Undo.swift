@@ -26,8 +26,8 @@ package struct Undo {
     /// The cluster's version before the first write of this undo, or of the interrupted one.
     package let start: Timestamp
 
-    /// Whether the cluster has allowed the writes to begin.
-    package private(set) var mayHaveWritten = false
+    /// Whether a transaction has committed.
+    package var hasWritten: Bool { subject.hasWritten.withLock { $0 } }
     /// The newest version of the choice.
     package var until: Timestamp { versions.upperBound }
 
@@ -45,8 +45,8 @@ package struct Undo {
         else {
             throw BackupError(
                 .refused,
-                "no keyspace \(choice.keyspace) serves: see `tenon keyspace list`; a dropped one "
-                    + "needs `tenon restore`")
+                "no keyspace \(choice.keyspace) serves this principal: see `tenon keyspace list` and "
+                    + "`tenon access test`; a dropped one needs `tenon restore`")
         }
         subject = UndoSubject(
             cluster: cluster, directory: directory, id: keyspace.id, name: keyspace.name)
@@ -78,7 +78,6 @@ package struct Undo {
                 try await subject.cluster.announce(
                     UndoNotice(
                         of: commits.count, at: first.version...last.version, in: subject.name))
-                mayHaveWritten = true
                 try await observe([.start(start)])
             }
             try await undo(commits[...], observe)

@@ -43,6 +43,8 @@ struct UndoSubject: Sendable {
     let directory: Directory
     let id: KeyspaceID
     let name: String
+    /// Whether a transaction of the undo has committed.
+    let hasWritten = Locked(false)
 
     var safeguards: KeyspaceSafeguards { directory.safeguards[id] }
 

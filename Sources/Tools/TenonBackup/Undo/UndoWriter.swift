@@ -147,6 +147,7 @@ struct UndoWriter {
         guard let version = try await subject.cluster.commit(transaction, in: subject.name) else {
             return nil
         }
+        subject.hasWritten.withLock { $0 = true }
         ownVersions.insert(version)
         now = max(now, version)
         return version

@@ -19,8 +19,8 @@ extension BackupCommand {
                 agent checks its files, and makes a full backup if a needed file is damaged. With \
                 --once, the exit code is 1 if any round is damaged, or no stored key opens the new one.
 
-                A second agent with the same location waits, and takes over when the first one has \
-                been silent for three rounds.
+                An agent on a second host with the same location waits, and takes over when the \
+                first one has been silent for three rounds. On one host, the older agent waits.
 
                 EXAMPLES
                   tenon backup run --to /srv/backup --rpo 60s --keep 30d

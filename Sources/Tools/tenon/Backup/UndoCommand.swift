@@ -66,6 +66,9 @@ struct UndoCommand: AsyncParsableCommand {
     @Flag(help: "Confirm the undo.") var yes = false
     @OptionGroup var output: Output
 
+    /// No cluster has written before this time, which is in 2001.
+    private static let oldestTime = WallTime(milliseconds: 1_000_000_000_000)
+
     func validate() throws {
         try require(
             [prefix != nil, fromKey != nil || toKey != nil, allKeys].count { $0 } == 1,
@@ -78,6 +81,10 @@ struct UndoCommand: AsyncParsableCommand {
         try require(
             (commit + partly).allSatisfy { $0 < Limits.numberBound },
             "Give the versions that --dry-run prints.")
+        // A Unix time would pass for a version of 1970, and choose the whole history.
+        try require(
+            [since, until, resume].allSatisfy { $0?.version.wallTime ?? .never >= Self.oldestTime },
+            "A number must be a version: write a time like 2030-01-31T08:15:00Z.")
         if let since, let until {
             try require(since.version <= until.version, "--until must not be before --since.")
         }
@@ -132,13 +139,13 @@ struct UndoCommand: AsyncParsableCommand {
     private func run(_ undo: inout Undo, _ listing: inout UndoListing) async throws {
         do {
             try await undo.run { try await listing.show($0) }
-        } catch  where undo.mayHaveWritten {
+        } catch  where undo.hasWritten || !dryRun && (error as? TenonError)?.outcome == .unknown {
             try? await listing.flush()
             Console.progressEnded()
             throw Exit.unknown.reporting(
                 "\(error); the undo is incomplete: repeat it with --resume \(undo.start)")
         }
-        try await listing.finish(until: undo.until)
+        try await listing.finish(in: options.keyspace, until: undo.until)
     }
 
     private func isApproved(_ client: TenonClient) async throws -> Bool {

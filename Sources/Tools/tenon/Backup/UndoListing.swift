@@ -37,7 +37,7 @@ struct UndoListing {
     func flush() async throws { try await stream.flush() }
 
     /// Prints the sum, and the remedies for the commits that stay.
-    func finish(until: Timestamp) async throws {
+    func finish(in keyspace: String, until: Timestamp) async throws {
         Console.progressEnded()
         let results = UndoOutcome.Result.allCases.map {
             JSON.Member($0.rawValue, .integer(counts[$0] ?? 0))
@@ -46,7 +46,7 @@ struct UndoListing {
             "event": "summary", "dryRun": .bool(isDry), "until": .string("\(until)"),
             "commits": .object(results), "keys": .integer(keys), "conflicts": .integer(conflicts),
         ]
-        try await stream.write(output.line(json: sum, text: summary))
+        try await stream.write(output.line(json: sum, text: summary(of: keyspace)))
         try await flush()
         for obstacle in obstacles.sorted(by: { $0.rawValue < $1.rawValue }) {
             output.note("note: " + obstacle.remedy)
@@ -74,13 +74,15 @@ struct UndoListing {
 
     // MARK: Text
 
-    private var summary: String {
-        guard !counts.isEmpty else { return "no commit has written these keys in this time" }
+    private func summary(of keyspace: String) -> String {
+        guard !counts.isEmpty else {
+            return "no commit has written these keys of the keyspace \(keyspace) in this time"
+        }
         let parts = UndoOutcome.Result.allCases.compactMap { result in
             counts[result].map { "\($0) \(text(result))" }
         }
         return "commits: \(parts.joined(separator: ", ")); "
-            + "keys \(isDry ? "to change" : "changed"): \(keys); conflicts: \(conflicts)"
+            + "changes of keys: \(keys); conflicts: \(conflicts)"
     }
 
     private func text(_ event: UndoEvent) -> String {
@@ -174,13 +176,14 @@ extension UndoOutcome.Obstacle {
             "for a commit that also wrote other keys, choose these keys too, or allow a part with "
                 + "--partly VERSION; unrelated writes in other tablets can share a version"
         case .conflict:
-            "to undo the other keys of a commit with a conflict, add --partly VERSION; for a "
-                + "transfer, this would change the sum"
+            "outside tables, --partly VERSION undoes the other keys of a commit with a conflict; "
+                + "half of a transfer changes the sum"
         case .receipt: "to let these business keys run again, add --remove-receipts"
         case .legalHold: "a legal hold forbids deletes: see `tenon keyspace safeguards`"
         case .table:
-            "the commits of a table are undone only whole, and only with unchanged indexes: use "
-                + "`tenon restore --keyspace NAME --into OTHER`, and copy the records with a program"
+            #"the commits of a table are undone only whole, so choose --tuples --prefix '["TABLE"]'; "#
+                + "after a conflict or a change of indexes, use `tenon restore --keyspace NAME --into "
+                + "OTHER`, and copy the records with a program"
         }
     }
 }
