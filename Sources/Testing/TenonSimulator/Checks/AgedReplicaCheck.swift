@@ -22,12 +22,13 @@ struct AgedReplicaCheck {
     private static let bytesPerTombstone = 24
     /// The bytes of a store without records: sessions, other system rows, and their tables.
     private static let fixedBytes = 3 << 10
-    /// About half of the fixed bytes of an encrypted table. A purge leaves small tables in place.
-    private static let bytesPerEncryptedTable = 256
 
     let isEncrypted: Bool
     let workloads: [AgingWorkload]
     let tablets: [TabletDescriptor]
+
+    /// About half of the fixed bytes of a table. A purge leaves small tables in place.
+    private var bytesPerTable: Int { isEncrypted ? 256 : 128 }
 
     /// Checks all replicas of `host`, and that its disk has no other tables.
     func run(on host: SimulatedHost) throws(CheckFailure) {
@@ -66,10 +67,10 @@ struct AgedReplicaCheck {
         let slack = AgedReplicaCheck.fixedBytes + 2 * configuration.store.garbageBytesMin
         // Each table needs a record, except those with system rows that wait in level 0.
         let tablesMax = records + configuration.store.levelZeroTablesToCompact
-        let encrypted = isEncrypted ? min(tablesMax, status.tablesPerLevel.reduce(0, +)) : 0
+        let tables = min(tablesMax, status.tablesPerLevel.reduce(0, +))
         try require(
             status.diskBytes + status.memtableBytes, "bytes of tables and memtables in \(status)",
-            atMost: bytes * 3 / 2 + slack + encrypted * AgedReplicaCheck.bytesPerEncryptedTable)
+            atMost: bytes * 3 / 2 + slack + tables * bytesPerTable)
         try require(status.pinnedBytes, "bytes of indexes and samples", atMost: bytes + 2 * slack)
         // Until a full purge, a fifth of the tables may be garbage, at worst all in tombstones.
         let garbageBytes = bytes / 4 + configuration.store.garbageBytesMin
