@@ -155,7 +155,7 @@ import Testing
         stage.bytesMax = bytesMax
         let before = await stage.values()
         let mistake = try await stage.write(.deleteRange(from: "k", to: "l"))
-        await stage.cluster.disconnect(afterCommits: 3)
+        await stage.cluster.disconnect(afterCommits: 1)
         await #expect(throws: TenonError.self) { try await stage.undo(mistake) }
         #expect((1..<2_000).contains(await stage.values().count))
         await stage.cluster.disconnect(afterCommits: .max)

@@ -12,8 +12,8 @@ import TenonWire
 ///
 /// The undo stores no state. After an interruption, the history since its start shows what is done.
 package struct Undo {
-    /// The size of the steps in memory, in bytes.
-    var bytesMax = 256 << 20
+    /// The size of the steps in memory, in bytes. Their review and their writes need four times as much.
+    var bytesMax = 64 << 20
 
     private let choice: UndoChoice
     private let subject: UndoSubject

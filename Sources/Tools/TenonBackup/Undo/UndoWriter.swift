@@ -43,7 +43,7 @@ struct UndoWriter {
     }
 
     /// The bounds of a transaction with several units. Small ones hold few locks.
-    private static let (keysMax, bytesMax, tabletsMax) = (256, 1 << 20, 8)
+    private static let (keysMax, bytesMax, tabletsMax) = (1_024, 1 << 20, 8)
 
     private let subject: UndoSubject
     /// The version up to which the steps know the history.
