@@ -35,6 +35,8 @@ import Testing
     private func struck(_ seed: UInt64, spares: Int = 0) -> SimulatedCluster {
         let cluster = formed(seed, spares: spares)
         for number in 0..<20 { #expect(cluster.put(Bytes("k\(number)"), "v") != nil) }
+        // The survivors may lie outside the quorum, and get the last writes a moment later.
+        cluster.run(for: .milliseconds(100))
         for node in [1, 3, 4] { cluster.cutPower(node) }
         return cluster
     }
