@@ -19,7 +19,9 @@ package struct AgentTurns {
     package init(
         of client: TenonClient, at target: any BackupTarget, _ settings: BackupAgent.Settings
     ) {
-        (self.client, self.target, self.settings) = (client, target, settings)
+        self.client = client
+        self.target = target
+        self.settings = settings
     }
 
     /// Makes rounds or waits, until the task is cancelled, the backup is ended, or an error needs a

@@ -40,7 +40,10 @@ struct RestorePlan: Sendable {
                 if isNeeded(part, id) { parts.append((id, part)) }
             }
         }
-        (self.version, self.bases, self.parts, self.end) = (version, bases, parts, end)
+        self.version = version
+        self.bases = bases
+        self.parts = parts
+        self.end = end
     }
 
     var files: [StoredFile] { parts.flatMap(\.part.files) }

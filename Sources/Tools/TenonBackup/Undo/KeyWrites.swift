@@ -33,7 +33,9 @@ struct KeyWrites {
         of keys: KeyInterval, after start: Timestamp, through present: Timestamp,
         in history: KeyspaceHistory, lastChosen: Timestamp, laterMax: Int
     ) {
-        (self.keys, self.lastChosen, self.laterMax) = (keys, lastChosen, laterMax)
+        self.keys = keys
+        self.lastChosen = lastChosen
+        self.laterMax = laterMax
         (items, fold) = history.items(of: keys, from: start, through: present)
     }
 

@@ -57,7 +57,9 @@ struct UndoWriter {
     private var now: Timestamp
 
     init(of subject: UndoSubject, knowing present: Timestamp) {
-        (self.subject, self.present, now) = (subject, present, present)
+        self.subject = subject
+        self.present = present
+        now = present
     }
 
     /// Whether a unit fits into one transaction.
