@@ -106,11 +106,8 @@ struct Pages {
     }
 
     private mutating func take(_ page: BackupPage, for asked: BackupRequest, at place: Int) {
-        var (page, rest) = (page, asked)
-        walks[place].request = page.next.flatMap { key in
-            (rest.keys.lower, rest.position) = (key, page.position)
-            return rest.keys.isEmpty ? nil : rest
-        }
+        var page = page
+        walks[place].request = asked.following(page)
         if walks[place].request == nil, asked.keys.upper != whole.keys.upper {
             (page.next, page.position) = (asked.keys.upper, nil)
         }
@@ -130,5 +127,16 @@ extension Round {
             from: directory.tablet(of: keyspace, holding: request.keys.lower),
             bytes: { (page: BackupPage) in page.items.reduce(0) { $0 + $1.byteCount } },
             { try await source.backupPage(request, of: keyspace) })
+    }
+}
+
+extension BackupRequest {
+    /// Returns the request for the next page; nil if `page` is the last one.
+    func following(_ page: BackupPage) -> BackupRequest? {
+        guard let key = page.next else { return nil }
+        var rest = self
+        rest.keys.lower = key
+        rest.position = page.position
+        return rest.keys.isEmpty ? nil : rest
     }
 }

@@ -50,3 +50,11 @@ extension RestorePlan {
         return false
     }
 }
+
+extension WallTime {
+    /// Returns the valid TTL that comes closest to ending at this time.
+    func lifetime(from now: WallTime) -> TimeSpan {
+        let left = max(milliseconds, now.milliseconds + 1) - now.milliseconds
+        return .milliseconds(Int(min(left, UInt64(Limits.lifetimeMax.wholeMilliseconds))))
+    }
+}

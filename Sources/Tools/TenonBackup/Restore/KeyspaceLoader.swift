@@ -74,10 +74,7 @@ struct KeyspaceLoader: Sendable {
         var lifetimes: [Int: TimeSpan] = [:]
         for (place, record) in living.enumerated() where keepsLifetimes {
             guard let due = record.due?.wallTime else { continue }
-            let left = min(
-                max(due.milliseconds, now.milliseconds + 1) - now.milliseconds,
-                UInt64(Limits.lifetimeMax.wholeMilliseconds))
-            lifetimes[place] = .milliseconds(Int(left))
+            lifetimes[place] = due.lifetime(from: now)
         }
         guard !living.isEmpty else { return }
         let versions = try await keyspace.putMany(

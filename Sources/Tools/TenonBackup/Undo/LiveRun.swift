@@ -56,12 +56,9 @@ final class LiveRun: ItemRun {
     }
 
     private func nextPage() async throws -> [BackupItem]? {
-        guard var rest = request else { return nil }
-        let page = try await subject.cluster.backupPage(rest, of: subject.id)
-        request = page.next.flatMap { key in
-            (rest.keys.lower, rest.position) = (key, page.position)
-            return rest.keys.isEmpty ? nil : rest
-        }
+        guard let asked = request else { return nil }
+        let page = try await subject.cluster.backupPage(asked, of: subject.id)
+        request = asked.following(page)
         return page.items
     }
 }

@@ -161,9 +161,8 @@ struct UndoWriter {
         guard value.due != nil || subject.safeguards.defaultLifetime != nil else {
             return .put(key: key, value: value.bytes, condition: .none)
         }
-        let (end, start) = ((value.due ?? .newest).wallTime.milliseconds, now.wallTime.milliseconds)
-        let left = min(max(end, start + 1) - start, UInt64(Limits.lifetimeMax.wholeMilliseconds))
-        return .putExpiring(key: key, value: value.bytes, lifetime: .milliseconds(Int(left)))
+        let lifetime = (value.due ?? .newest).wallTime.lifetime(from: now.wallTime)
+        return .putExpiring(key: key, value: value.bytes, lifetime: lifetime)
     }
 
     /// Returns the keys that others have written before `version`, although they had no value then.
