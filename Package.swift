@@ -253,8 +253,8 @@ let tools: [Target] = [
         name: "TenonBackup",
         dependencies: [
             "TenonKeys", "CCurl", "CExpat", "TenonCompression", "TenonDirectory", "TenonAudit",
-            "TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore", .nioCore,
-            .nioPosix,
+            "TenonClient", "TenonDispatch", "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
+            .nioCore, .nioPosix,
         ]),
     .target(
         name: "TenonFolders",
@@ -326,7 +326,7 @@ let testing: [Target] = [
             "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
             "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
             "TenonRecovery", "TenonWire", "TenonCore", "TenonReports", "TenonPlacement",
-            "TenonDirectory", .nioCore, .subprocess, .systemPackage,
+            "TenonDirectory", "TenonDispatch", .nioCore, .subprocess, .systemPackage,
         ]),
     // Whole clusters under virtual time, from seeds. No NIO in it.
     .executableTarget(

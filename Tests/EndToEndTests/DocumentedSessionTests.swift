@@ -14,7 +14,7 @@ struct DocumentedSessionTests {
         arguments: [
             "Docs/Guides/Backup.md", "Docs/Guides/Upgrade.md", "README.md", "Docs/Tutorial.md",
             "Docs/Guides/Import.md", "Docs/Guides/Encrypt.md",
-            "Docs/Guides/Quotas.md",
+            "Docs/Guides/Quotas.md", "Docs/Guides/Standby.md",
             "Docs/Guides/Safeguards.md", "Docs/Guides/Reports.md",
             "Docs/Guides/ChangeNodes.md", "Docs/Guides/SurviveACity.md",
             "Docs/Guides/Drills.md", "Docs/Reference/JSON.md",

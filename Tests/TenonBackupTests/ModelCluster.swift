@@ -18,6 +18,7 @@ actor ModelCluster: UndoCluster {
         var machine: StateMachine
         var borders: [Bytes] = [""]
         var droppedAt: Timestamp?
+        var changes: [(keys: KeyInterval, version: Timestamp)] = []
     }
 
     private var random: SeededGenerator
@@ -39,6 +40,8 @@ actor ModelCluster: UndoCluster {
     private(set) var walksFromBorders = 0
     /// The tablets that were asked for values, and the number from which they answer.
     private var meeting: (tablets: Set<TabletID>, count: Int) = ([], 0)
+    /// The number of requests for pages.
+    private(set) var pages = 0
     private var skipsItem = false
     private var hasClients = true
     /// The version of each key's last put in the keyspace `default`.
@@ -159,6 +162,8 @@ actor ModelCluster: UndoCluster {
     func skipAnItem(_ skips: Bool) { skipsItem = skips }
     func wait(_ span: TimeSpan) { now = Timestamp(now.wallTime.later(by: span)) }
 
+    func stepBack(_ span: TimeSpan) { now = now.earlier(by: span) }
+
     /// Begins a new epoch, as after `tenon recover`.
     func recover() throws {
         epoch = epoch.next
@@ -201,6 +206,10 @@ actor ModelCluster: UndoCluster {
 
     func write(_ steps: [Operation], to id: KeyspaceID) throws {
         try apply(.transaction(Transaction(conditions: [], then: steps)), to: id)
+        for step in steps {
+            let keys = step.key.map { KeyInterval(lower: $0, upper: $0.successor) } ?? .everything
+            spaces[id]?.changes.append((keys, now))
+        }
         for step in steps { follow(step, in: &content[id, default: [:]]) }
         for key in steps.compactMap(\.key) where id == .default { versions[key] = now }
         history.append((now, content))
@@ -304,7 +313,7 @@ actor ModelCluster: UndoCluster {
     func describe(notBefore version: Timestamp) -> Directory {
         let ids = spaces.keys.sorted()
         var directory = Directory(
-            version: now, nodes: [],
+            version: now, nodes: [.init(id: NodeID(1), name: "n1", address: "a:1", locality: "")],
             keyspaces: ids.map { Directory.Keyspace(id: $0, name: spaces[$0]?.name ?? "") },
             tablets: ids.flatMap(tablets))
         (directory.cluster, directory.epoch, directory.logic) = (
@@ -328,9 +337,23 @@ actor ModelCluster: UndoCluster {
         return borders.indices.map { place in
             TabletDescriptor(
                 id: TabletID(UInt64(id.rawValue) * 100 + UInt64(place)), keyspace: id,
-                generation: .first, lower: borders[place], upper: borders.dropFirst(place + 1).first
+                generation: Generation(UInt64(borders.count)), lower: borders[place],
+                upper: borders.dropFirst(place + 1).first
             )
         }
+    }
+
+    func activity(of node: NodeID) -> NodeActivity {
+        wait(.milliseconds(200))
+        let replicas = spaces.flatMap { id, space in
+            tablets(of: id).map { tablet in
+                let last = space.changes.last { !$0.keys.clipped(to: tablet.keys).isEmpty }
+                return NodeActivity.Replica(
+                    of: tablet.id, tablet.generation, lastVersion: space.machine.lastVersion,
+                    lastChange: last?.version ?? .zero, members: [node])
+            }
+        }
+        return NodeActivity(at: now, replicas)
     }
 
     func accessRules() -> AccessRules? { showsRules ? .founding : nil }
@@ -359,6 +382,7 @@ actor ModelCluster: UndoCluster {
     func backupPage(_ request: BackupRequest, of id: KeyspaceID) async throws(TenonError)
         -> BackupPage
     {
+        pages += 1
         if request.subject == .values,
             let tablet = tablets(of: id).last(where: { $0.lower <= request.keys.lower })
         {

@@ -188,7 +188,8 @@ extension FakeCluster.State {
         case .transferLeadership(let node):
             leader = node
             return .done
-        case .watch, .backup, .lifetime, .cut, .contentDigest, .accessReport, .keys, .monitor,
+        case .watch, .backup, .lifetime, .cut, .contentDigest, .accessReport, .activity, .keys,
+            .monitor,
             .security,
             .direct,
             .compact, .injectFault,

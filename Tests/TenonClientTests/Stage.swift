@@ -60,12 +60,13 @@ struct Stage {
 
     mutating func welcome(
         _ link: Int, cluster: UInt64 = 9, epoch: Epoch = .first, as node: NodeID? = nil,
-        milliseconds: UInt64 = 1_000_000
+        milliseconds: UInt64 = 1_000_000, term: UInt32 = 0, partner: UInt64 = 0
     ) {
-        let hello = ServerWelcome(
+        var hello = ServerWelcome(
             version: ProtocolRange.current.newest, cluster: ClusterID(high: cluster, low: cluster),
             node: node ?? NodeID(UInt32(link + 1)), epoch: epoch,
             clusterTime: Timestamp(WallTime(milliseconds: milliseconds)))
+        (hello.term, hello.partner) = (term, ClusterID(high: partner, low: partner))
         feed(link) { $0.frame(.serverWelcome) { writer in hello.encode(to: &writer) } }
     }
 

@@ -69,7 +69,8 @@ struct FakeTablet {
         case .getMany(let keys, _, _): return .values(keys.map { shown[$0] }, at: point)
         case .scan(let scan): return page(scan, shown, point)
         case .write(let command): return write(command)
-        case .watch, .backup, .lifetime, .cut, .describe, .status, .accessReport, .keys, .monitor,
+        case .watch, .backup, .lifetime, .cut, .describe, .status, .accessReport, .activity, .keys,
+            .monitor,
             .security,
             .transferLeadership,
             .contentDigest, .compact,

@@ -46,6 +46,10 @@ private enum Samples {
         .monitor(.report), .monitor(.log), .direct(.recordDrill(drill)),
         .direct(.recordDrill(drill, report: ReportDigests(json: sha, page: sha, picture: sha))),
         .direct(.beginUndo(UndoNotice(of: 2, at: Timestamp(5)...Timestamp(9), in: "shop"))),
+        .activity, .direct(.standby(.step(.prepare(above: 3, .init()), from: Timestamp(7)))),
+        .direct(.standby(.report(StandbyProgress(), run: 5))), .direct(.standby(.unpair)),
+        .direct(
+            .standby(.pair(Pairing(.standby, term: 0, partner: .none, at: "a:1", follower: "f")))),
         .direct(.recordVerification(VerificationRecord(tablets: 3, failed: 1))),
         .direct(.repair(.delay(.seconds(9)))), .direct(.repair(.pause(.zero))),
         .direct(.drain(node: "n1")), .direct(.undrain(node: "n1")),

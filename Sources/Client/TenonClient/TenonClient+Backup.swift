@@ -38,6 +38,11 @@ extension TenonClient {
         }
     }
 
+    /// Returns the last changes of a node's replicas. A silent node costs a round only a second.
+    package func activity(of node: NodeID) async throws(TenonError) -> NodeActivity {
+        try await perform(.ask(.activity), .node(node), timeout: .seconds(1)).value()
+    }
+
     private func backupPage(
         _ request: BackupRequest, from tablet: TabletDescriptor, _ deadline: Instant
     ) async throws(TenonError) -> BackupPage {
@@ -76,6 +81,11 @@ extension Keyspace {
     /// This keyspace for a restore, whose calls pass while other clients are refused (Rule D2).
     package var forRestore: Keyspace {
         with(CallContext(session: nil, trace: .restore, readBytesMax: .max))
+    }
+
+    /// Returns this keyspace for the follower of a standby. Its writes lie above `mark` (Rule B9).
+    package func replaying(run: UInt32, above mark: Timestamp) -> Keyspace {
+        with(CallContext(session: nil, trace: .replay(run: run, above: mark), readBytesMax: .max))
     }
 
     /// Makes all tablets refuse the writes that were first issued before `version` (Rule S3).

@@ -12,7 +12,8 @@
                 .deafLeaderStays, .everyTimeoutRaisesTerm, .slowestVoterCounts,
                 .recoveryTearsTransactions,
                 .oldAuthorityTrusted, .deadClientAwaited, .newestLogicAtOnce, .backupSkipsPage,
-                .lastAddressForgotten, .logReaderAwaited, .undoOverwritesLaterWrite:
+                .lastAddressForgotten, .logReaderAwaited, .undoOverwritesLaterWrite,
+                .standbyShowsPartialRound, .failBackSavesNothing, .yieldingPrimaryWrites:
                 true
             default: false
             }
@@ -90,6 +91,9 @@
             case .exportCountsAtOnce, .wrappedKeysOutliveDestruction: true
             case .backupKeepsDamagedBase, .restoredVersionsGoBack: true
             case .undoTearsCommit, .undoMissesDeletedWrite: true
+            case .takeBackForgotten, .lowerTermKept: true
+            case .replacedFollowerWrites, .followerSkipsDeletions, .promotionRunsOldWrites: true
+            case .backupOverlooksUnappliedWrite, .backupMissesLateWrite: true
             case .witnessEntriesCut, .savedDirectoryIgnored, .unrecordedSplitIgnored: true
             case .closedReplicaLosesKeys, .masterKeyUnchecked, .rewrapCheckedByOldKey: true
             case .keylessNodeRuns, .noncesUnmasked: true

@@ -565,6 +565,26 @@ package enum PlantedFault: Sendable {
     case undoTearsCommit
     /// An undo fills a key that was written and deleted during the undo (Rule B7).
     case undoMissesDeletedWrite
+    /// A primary takes writes after it has yielded (Rule B8).
+    case yieldingPrimaryWrites
+    /// A standby answers a yield that was taken back (Rule B8).
+    case takeBackForgotten
+    /// A client stays with the cluster that has the lower term (Rule B8).
+    case lowerTermKept
+    /// A standby shows its newest values, and so a part of a round (Rule B9).
+    case standbyShowsPartialRound
+    /// A standby takes the writes of a replaced follower (Rule B9).
+    case replacedFollowerWrites
+    /// A follower leaves out deletions, which only a comparison finds (Rule B9).
+    case followerSkipsDeletions
+    /// A promoted cluster runs a write that was first issued before the promotion (Rule B10).
+    case promotionRunsOldWrites
+    /// A fail-back discards the lost writes without saving them (Rule B11).
+    case failBackSavesNothing
+    /// A replica counts as idle while its log has a write that it has not applied (Rule B12).
+    case backupOverlooksUnappliedWrite
+    /// A backup misses a write that an idle tablet makes below the last round (Rule B12).
+    case backupMissesLateWrite
     /// No node is judged by its progress (Rule R8).
     case sickNodePassesForHealthy
     /// A node is judged without a comparison with its peers (Rule R8).

@@ -162,6 +162,12 @@ package struct DirectoryChange {
         put(.backups, writer)
     }
 
+    mutating func put(_ progress: StandbyProgress) {
+        var writer = ByteWriter()
+        progress.encode(to: &writer)
+        put(.standby, writer)
+    }
+
     mutating func put(_ plan: EncryptionPlan) {
         var writer = ByteWriter()
         plan.encode(to: &writer)
@@ -186,13 +192,10 @@ package struct DirectoryChange {
 
     /// Writes the access rules with a new version.
     ///
-    /// The version is at least `time`. After a recovery has set tablet 1 back, a new version is
-    /// therefore still above the versions that nodes and tablets remember.
-    ///
     /// - Parameter isRestricting: whether the change takes a right away (Rule P1).
     mutating func put(_ rules: AccessRules, at time: WallTime, isRestricting: Bool = false) {
         var rules = rules
-        rules.version = max(rules.version.next, Timestamp(time))
+        rules.version = rules.nextVersion(at: time)
         if isRestricting { rules.floor = rules.version }
         self.rules = rules
         var writer = ByteWriter()
@@ -234,4 +237,10 @@ extension DirectoryState {
         change.put(comparison)
         return change
     }
+}
+
+extension AccessRules {
+    /// Returns the version of the next change. It is at least `time`. After a recovery has set
+    /// tablet 1 back, it is therefore still above the versions that nodes and tablets remember.
+    func nextVersion(at time: WallTime) -> Timestamp { max(version.next, Timestamp(time)) }
 }

@@ -203,7 +203,7 @@ extension DirectoryState {
 
 extension AccessRules {
     /// Whether these rules may deny, record or change a request that `earlier` lets pass (Rule P1).
-    fileprivate func restricts(_ earlier: AccessRules) -> Bool {
+    func restricts(_ earlier: AccessRules) -> Bool {
         !(Set(roles).isSuperset(of: earlier.roles) && Set(grants).isSuperset(of: earlier.grants)
             && Set(tokens).isSuperset(of: earlier.tokens)
             && Set(revocations).isSubset(of: earlier.revocations)

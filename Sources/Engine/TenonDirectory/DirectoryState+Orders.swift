@@ -23,7 +23,7 @@ extension DirectoryState {
         for order: DirectoryOrder, by holder: Holder = Credential.insecure.holder,
         at time: WallTime = WallTime(milliseconds: 0), isAlive: (NodeID) -> Bool = { _ in true },
         programs: (NodeID) -> ClusterVersion? = { _ in nil }, losses: TabletLosses = TabletLosses(),
-        facts: PlacementFacts = PlacementFacts()
+        facts: PlacementFacts = PlacementFacts(), epoch: Epoch = .first
     ) throws(Refusal) -> DirectoryChange {
         guard let numbers else {
             throw Refusal(
@@ -74,6 +74,7 @@ extension DirectoryState {
             guard !keyspace.isDropped else { throw invalid("\(keyspace.name) is being dropped") }
             // An empty change would be neither audited nor guarded.
             change.put(keyspace)
+        case .standby(let order): try changePair(order, in: epoch, at: time, &change)
         }
         return change
     }

@@ -166,6 +166,8 @@ extension DirectoryState {
     ) throws(Refusal) -> String? {
         try requireCertificate(of: actor, for: order)
         guard let action = guardedAction(of: order),
+            // Two persons have approved the end of the keyspace on the primary.
+            !(action.kind.endsKeyspace && isFollowing(actor)),
             let approval = try rules.safeguards.approval(of: action, for: actor, at: time)
         else { return nil }
         var next = change.rules ?? rules
@@ -203,7 +205,8 @@ extension DirectoryState {
         case .alterKeyspace(let name, .lift):
             return directory.keyspace(named: name)?.lift == nil ? GuardedAction(.lift, name) : nil
         case .beginUndo(let notice): return GuardedAction(.undo, notice.keyspace)
-        case .key(.export): return GuardedAction(.exportKey)
+        case .key(.export), .standby(.pair): return GuardedAction(.exportKey)
+        case .standby(.unpair), .standby(.step(.prepare, _)): return GuardedAction(.promote)
         case .key(.custody(.setRecipient(let recipient))):
             return recipient.isSameKey(as: directory.custody.recipient)
                 || isPlanted(.recoveryKeyUnguarded) ? nil : GuardedAction(.exportKey)

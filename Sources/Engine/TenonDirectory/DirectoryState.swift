@@ -110,6 +110,7 @@ package struct DirectoryState: Sendable {
         case .logic:
             delta.changed.logic = try record.read(ClusterLogic.init(from:)) ?? ClusterLogic(.first)
         case .backups: delta.changed.backups = try record.read(Self.backups(from:)) ?? []
+        case .standby: delta.changed.standby = try record.read(StandbyProgress.init(from:))
         case .event(let number):
             events.removeAll { $0.key == number }
             guard let value, var event = try record.read(AuditEvent.init(from:)) else { return }
@@ -126,6 +127,7 @@ package struct DirectoryState: Sendable {
         var done = delta
         done.changed.version = version
         done.changed.safeguards = rules.safeguards
+        done.changed.pairing = rules.pairing
         index.apply(done, to: &directory)
         done.digest = index.digest
         delta = DirectoryDelta(besides: directory)

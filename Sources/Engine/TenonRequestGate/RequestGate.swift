@@ -71,6 +71,8 @@ package final class RequestGate {
             return "the client is too old for tenon \(Release.version), because its scans would "
                 + "repeat keys after a merge of tablets: build it with a newer TenonClient"
         }
+        // The client of the partner chooses its side by the welcome.
+        if hello.cluster != .none, hello.cluster == access.copy.side?.pairing.partner { return nil }
         if let cluster = identity.cluster, hello.cluster != .none, hello.cluster != cluster {
             return Goodbye.otherCluster(cluster, than: hello.cluster).reason
         }
@@ -81,7 +83,8 @@ package final class RequestGate {
         return nil
     }
 
-    private func welcome(_ client: ClientConnection, _ identity: Identity, now: Instant) {
+    /// Tells a client the cluster, its time and its term.
+    package func welcome(_ client: ClientConnection, _ identity: Identity, now: Instant) {
         let time = loop.clock.agreed.timeForClients(at: now).map { Timestamp($0) }
         client.isTimeTold = time != nil
         var welcome = ServerWelcome(
@@ -90,6 +93,9 @@ package final class RequestGate {
         welcome.offersTunnels = true
         welcome.offersBatches = true
         welcome.offersTransactionBatches = true
+        welcome.term = access.copy.side?.pairing.term ?? 0
+        welcome.partner = access.copy.side?.pairing.partner ?? .none
+        client.toldTerm = welcome.term
         touch(client, client.send(.serverWelcome) { welcome.encode(to: &$0) })
     }
 

@@ -34,7 +34,7 @@ package struct KeyspaceGate {
         guard let refusal, request.body.isForData else { return nil }
         // A backup needs every change (Rule B1).
         if case .backup = request.body { return nil }
-        let isRestore = request.header.trace == .restore && caller.rights.duties.contains(.operator)
+        let isRestore = request.header.trace.isRestore && caller.rights.duties.contains(.operator)
         return state == .restoring && isRestore ? nil : refusal
     }
 }
@@ -46,7 +46,7 @@ extension RequestBody {
         case .write, .get, .lifetime, .getMany, .scan, .cut, .watch, .backup: true
         case .describe, .status, .transferLeadership, .contentDigest, .compact, .direct,
             .injectFault,
-            .clearFaults, .acceptClock, .accessReport, .keys, .security, .monitor:
+            .clearFaults, .acceptClock, .accessReport, .activity, .keys, .security, .monitor:
             false
         }
     }

@@ -40,6 +40,10 @@ package struct Directory: Hashable, Sendable {
     package var drops: [KeyspaceDrop] = []
     /// The safeguards of the access rules, for clients. Nodes decide by their copy of the rules.
     package var safeguards = Safeguards()
+    /// The pairing of the access rules, for clients; nil if the cluster has never had a partner.
+    package var pairing: Pairing?
+    /// The state of the follower; nil unless the cluster follows a primary.
+    package var standby: StandbyProgress?
     /// Whether the copy has only the keyspaces that a client may use. Only answers carry this
     /// field.
     package var isClipped = false
@@ -106,7 +110,7 @@ package struct Directory: Hashable, Sendable {
     ///     cluster versions 4 · later fields (backup count 4 · backups · drop count 4 · drops ·
     ///     the options of each keyspace · safeguards · encryption · verification · comparison ·
     ///     the other addresses of each node · repair · the later part of the safeguards · custody ·
-    ///     obstacles · the checks of the backups)
+    ///     obstacles · the checks of the backups · pairing · the follower's progress)
     package func encode(to writer: inout ByteWriter) {
         writer.identifier(cluster)
         writer.identifier(epoch)
@@ -131,7 +135,8 @@ package struct Directory: Hashable, Sendable {
             safeguards.encode(to: &$0)
             $0.flag(encryption != nil)
             encryption?.encode(to: &$0)
-            let hasObstacles = !obstacles.isEmpty || backups.hasChecks
+            let hasChecks = backups.hasChecks || pairing != nil
+            let hasObstacles = !obstacles.isEmpty || hasChecks
             let hasCustody = !custody.isEmpty || hasObstacles
             let hasSafeguards = safeguards.hasLaterPart || hasCustody
             let hasRepair = repair != RepairRecord() || hasSafeguards
@@ -145,7 +150,10 @@ package struct Directory: Hashable, Sendable {
             if hasSafeguards { safeguards.encodeLaterPart(to: &$0) }
             if hasCustody { custody.encode(to: &$0) }
             if hasObstacles { $0.list(obstacles) }
-            if backups.hasChecks { backups.encodeChecks(to: &$0) }
+            if hasChecks { backups.encodeChecks(to: &$0) }
+            guard let pairing else { return }
+            pairing.encode(to: &$0)
+            $0.optional(value: standby)
         }
     }
 
@@ -196,6 +204,9 @@ package struct Directory: Hashable, Sendable {
         if !later.isAtEnd { custody = try KeyCustody(from: &later) }
         if !later.isAtEnd { obstacles = try later.list("obstacles", atMost: MoveObstacle.keptMax) }
         if !later.isAtEnd { try backups.readChecks(from: &later) }
+        guard !later.isAtEnd else { return }
+        pairing = try Pairing(from: &later)
+        standby = try later.optionalValue("standby")
     }
 }
 

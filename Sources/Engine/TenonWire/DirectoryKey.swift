@@ -41,6 +41,8 @@ package enum DirectoryKey: Hashable, Sendable {
     case logic
     /// The list of ``BackupRecord``; missing before the first backup.
     case backups
+    /// The ``StandbyProgress``; missing unless the cluster follows a primary.
+    case standby
 
     package var bytes: Bytes {
         switch self {
@@ -55,6 +57,7 @@ package enum DirectoryKey: Hashable, Sendable {
         case .custody: Bytes("custody")
         case .logic: Bytes("logic")
         case .backups: Bytes("backups")
+        case .standby: Bytes("standby")
         case .event(let number): Bytes("event/" + DirectoryKey.decimal(number))
         case .node(let id): Bytes("node/" + DirectoryKey.decimal(UInt64(id.rawValue)))
         case .keyspace(let id): Bytes("keyspace/" + DirectoryKey.decimal(UInt64(id.rawValue)))
@@ -101,7 +104,7 @@ package enum DirectoryKey: Hashable, Sendable {
     /// The keys without a number.
     private static let singles = [
         DirectoryKey.numbers, .access, .drills, .logic, .backups, .encryption, .verification,
-        .repair, .custody, .comparison, .obstacles,
+        .repair, .custody, .comparison, .obstacles, .standby,
     ].map {
         (key: $0, bytes: $0.bytes)
     }

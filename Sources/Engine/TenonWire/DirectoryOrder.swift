@@ -48,6 +48,8 @@ package enum DirectoryOrder: Hashable, Sendable {
     case backup(BackupOrder)
     /// Announces an undo. The order changes nothing, but is audited and guarded.
     case beginUndo(UndoNotice)
+    /// Changes the cluster's part in a pair.
+    indirect case standby(StandbyOrder)
     /// Carries out a drain, a removal or a move, even if a keyspace then survives less (Rule R6).
     indirect case forced(DirectoryOrder)
 
@@ -120,6 +122,7 @@ package enum DirectoryOrder: Hashable, Sendable {
             writer.identifier(version)
         case .backup(let order): nest(80, order.encode)
         case .beginUndo(let notice): nest(81, notice.encode)
+        case .standby(let order): nest(82, order.encode)
         case .forced(let order): nest(26, order.encode)
         }
     }
@@ -179,6 +182,7 @@ package enum DirectoryOrder: Hashable, Sendable {
         case 70: self = .raiseLogic(to: try reader.identifier(ClusterVersion.self))
         case 80: self = .backup(try BackupOrder(from: &reader))
         case 81: self = .beginUndo(try UndoNotice(from: &reader))
+        case 82: self = .standby(try StandbyOrder(from: &reader))
         case 95: self = .key(try KeyOrder(from: &reader))
         default: throw .unknownKind(field: "directory order", value: UInt64(kind))
         }

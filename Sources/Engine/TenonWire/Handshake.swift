@@ -92,7 +92,8 @@ package struct ClientHello: Hashable, Sendable {
 /// A node's answer to the hello of a client.
 ///
 /// Layout: version 2 · cluster id 16 · node 4 · epoch 8 · cluster time 8 · flags 1, unless they are
-/// 0 (1 = tunnels, 2 = batches) · fields of later versions, which this version ignores.
+/// 0 (1 = tunnels, 2 = batches, 4 = batches of transactions, 8 = a term follows) · term 4 ·
+/// partner 16 · fields of later versions, which this version ignores.
 package struct ServerWelcome: Hashable, Sendable {
     /// The highest protocol version that both ends support. Both ends use this version from now on.
     package var version: UInt16
@@ -109,6 +110,9 @@ package struct ServerWelcome: Hashable, Sendable {
     package var offersBatches = false
     /// Whether such a batch may also consist of transactions.
     package var offersTransactionBatches = false
+    /// The ``Pairing/term`` and the ``Pairing/partner``. A client follows the higher term (Rule B8).
+    package var term: UInt32 = 0
+    package var partner = ClusterID.none
 
     package init(
         version: UInt16, cluster: ClusterID, node: NodeID, epoch: Epoch, clusterTime: Timestamp
@@ -128,7 +132,13 @@ package struct ServerWelcome: Hashable, Sendable {
         writer.identifier(clusterTime)
         let flags: UInt8 =
             (offersTunnels ? 1 : 0) | (offersBatches ? 2 : 0) | (offersTransactionBatches ? 4 : 0)
-        if flags != 0 { writer.uint8(flags) }
+        guard term > 0 || partner != .none else {
+            if flags != 0 { writer.uint8(flags) }
+            return
+        }
+        writer.uint8(flags | 8)
+        writer.uint32(term)
+        writer.identifier(partner)
     }
 
     package init(from body: Bytes) throws(DecodingError) {
@@ -142,6 +152,9 @@ package struct ServerWelcome: Hashable, Sendable {
         offersTunnels = flags & 1 != 0
         offersBatches = flags & 2 != 0
         offersTransactionBatches = flags & 4 != 0
+        guard flags & 8 != 0 else { return }
+        term = try reader.uint32()
+        partner = try reader.identifier(ClusterID.self)
     }
 }
 

@@ -31,6 +31,9 @@ package struct Refusal: Error, Hashable, Sendable {
         case locked = 12
         /// The keyspace has as much data as its quota allows. Deletes and reads still work.
         case quotaExceeded = 13
+        /// The cluster is not the primary of its pair (Rule B8). Ask the partner. With a pause, the
+        /// roles are changing.
+        case notPrimary = 14
     }
 
     package var reason: Reason
@@ -43,8 +46,11 @@ package struct Refusal: Error, Hashable, Sendable {
     package var message: String
 
     private static let messageBytesMax = 1_024
-    /// A value in the place of the leader, which no node has.
-    private static let quotaMark = NodeID(.max)
+    /// The reasons that older clients do not know. Each travels as a known reason, with a value in
+    /// the place of the leader that no node has.
+    private static let disguises: [(reason: Reason, known: Reason, mark: NodeID)] = [
+        (.quotaExceeded, .diskFull, NodeID(.max)), (.notPrimary, .unavailable, NodeID(.max - 1)),
+    ]
 
     package init(
         _ reason: Reason, _ message: String, isOutcomeUnknown: Bool = false,
@@ -58,19 +64,18 @@ package struct Refusal: Error, Hashable, Sendable {
     }
 
     /// Layout: reason 1 · unknown 1 · retry after 4 · leader 4 · message.
-    ///
-    /// Older clients do not know `quotaExceeded`, so it travels as `diskFull` with ``quotaMark``.
     func encode(to writer: inout ByteWriter) {
-        writer.uint8((reason == .quotaExceeded ? .diskFull : reason).rawValue)
+        let disguise = Refusal.disguises.first { $0.reason == reason }
+        writer.uint8((disguise?.known ?? reason).rawValue)
         writer.flag(isOutcomeUnknown)
         writer.uint32(retryAfterMilliseconds)
-        writer.identifier(reason == .quotaExceeded ? Refusal.quotaMark : leader)
+        writer.identifier(disguise?.mark ?? leader)
         writer.lengthPrefixed(message, cutAt: Refusal.messageBytesMax)
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
         let byte = try reader.uint8()
-        guard let reason = Reason(rawValue: byte), reason != .quotaExceeded else {
+        guard let reason = Reason(rawValue: byte), byte < Reason.quotaExceeded.rawValue else {
             throw .unknownKind(field: "refusal", value: UInt64(byte))
         }
         self.reason = reason
@@ -78,8 +83,9 @@ package struct Refusal: Error, Hashable, Sendable {
         retryAfterMilliseconds = try reader.uint32()
         leader = try reader.identifier(NodeID.self)
         message = try reader.lengthPrefixedText("message", atMost: Refusal.messageBytesMax)
-        if reason == .diskFull, leader == Refusal.quotaMark {
-            (self.reason, leader) = (.quotaExceeded, NodeID(0))
+        for disguise in Refusal.disguises where (disguise.known, disguise.mark) == (reason, leader)
+        {
+            (self.reason, leader) = (disguise.reason, NodeID(0))
         }
     }
 }

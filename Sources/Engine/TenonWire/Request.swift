@@ -68,6 +68,8 @@ package enum RequestBody: Hashable, Sendable {
     indirect case watch(WatchRequest)
     /// Reads a ``BackupPage``.
     indirect case backup(BackupRequest)
+    /// Reads the ``NodeActivity`` of the receiving node.
+    case activity
     /// Reads the directory, which any node returns.
     case describe
     /// Reads the ``NodeStatus`` of the receiving node.
@@ -133,10 +135,10 @@ extension RequestBody {
     /// The cluster version that must be in force for this request (Rule U1).
     package var clusterVersion: ClusterVersion {
         switch self {
-        case .cut, .direct(.beginUndo): .safeDefaults
+        case .cut, .activity, .direct(.beginUndo), .direct(.standby): .safeDefaults
         case .direct(.access(.safeguard(.approve(let action, _)))),
             .direct(.access(.safeguard(.withdraw(let action)))):
-            action.kind == .undo ? .safeDefaults : .first
+            action.kind == .undo || action.kind == .promote ? .safeDefaults : .first
         case .watch(let watch): watch.asksForPartners ? .safeDefaults : .first
         case .direct(.backup(.begin(let record))), .direct(.backup(.progress(let record))):
             record.check == nil ? .first : .safeDefaults
@@ -239,6 +241,7 @@ package struct Request: Hashable, Sendable {
         case .cut(let cut):
             writer.uint8(16)
             cut.encode(to: &writer)
+        case .activity: writer.uint8(17)
         case .describe: writer.uint8(5)
         case .status: writer.uint8(6)
         case .transferLeadership(let node):
@@ -298,6 +301,7 @@ package struct Request: Hashable, Sendable {
             let staleness = try Staleness(from: &reader)
             self.body = .lifetime(key: try reader.key(), staleness: staleness)
         case 16: self.body = .cut(try CutRequest(from: &reader))
+        case 17: self.body = .activity
         case RequestBody.injectFaultKind:
             self.body = .injectFault(try FaultOrder(from: &reader))
         case RequestBody.clearFaultsKind: self.body = .clearFaults

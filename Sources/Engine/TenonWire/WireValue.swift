@@ -29,6 +29,12 @@ extension ByteWriter {
         for value in values { value.encode(to: &self) }
     }
 
+    /// Layout: flag 1 · value if flagged.
+    package mutating func optional(value: (some WireValue)?) {
+        flag(value != nil)
+        value?.encode(to: &self)
+    }
+
     /// Appends the fields that were added after release 0.1.0, the oldest first.
     ///
     /// Layout: length 4 · fields. An older reader skips the fields that it does not know.
@@ -52,6 +58,13 @@ extension ByteReader {
             values.append(try Value(from: &self))
         }
         return values
+    }
+
+    /// Reads a flag, and the value that it announces.
+    package mutating func optionalValue<Value: WireValue>(_ field: String) throws(DecodingError)
+        -> Value?
+    {
+        try flag(field) ? Value(from: &self) : nil
     }
 
     /// Returns a reader of the fields that were added after release 0.1.0. It ends early if the

@@ -38,7 +38,7 @@ package struct RemainingCopies {
     ///
     /// - Parameter removals: the result at each place that a command has tried.
     package func sentences(after removals: [BackupPlace: Removal]) -> [String] {
-        wrappedKeys(removals) + otherKeyspaces + backups + exports + agents + gaps
+        wrappedKeys(removals) + otherKeyspaces + partner + backups + exports + agents + gaps
     }
 
     /// The keyspaces that share data with this one through restores, or that share only its name.
@@ -92,6 +92,17 @@ package struct RemainingCopies {
         return unreached + [
             "files keys/\(id)-* in copies, snapshots, freed blocks and older object versions of "
                 + "backups: the recovery keys from before the destruction open them"
+        ]
+    }
+
+    private var partner: [String] {
+        guard let pairing = directory.pairing, pairing.role == .primary, pairing.isPaired else {
+            return []
+        }
+        return [
+            "its copy in the standby \(pairing.partner), and the files keys/\(id)-*-0-*, which the "
+                + "key of the pair opens: the next round of the backup ends them, and `tenon keyspace "
+                + "destroy \(name)` at \(pairing.partnerEndpoints) then certifies it"
         ]
     }
 

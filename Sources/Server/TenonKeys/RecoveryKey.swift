@@ -51,9 +51,13 @@ package struct RecoveryKey: Sendable {
     }
 
     /// Returns the content of the key's file.
-    package func text() throws(SecurityError) -> Secret {
+    ///
+    /// - Parameter asKeyOfPair: whether the followers of a pair use the key, and no restore.
+    package func text(asKeyOfPair: Bool = false) throws(SecurityError) -> Secret {
         let remark =
-            "# Tenon recovery key \(recipient.fingerprint). It opens backups: keep it offline.\n"
+            asKeyOfPair
+            ? "# Tenon key \(recipient.fingerprint) of a pair. It opens the backups of both clusters.\n"
+            : "# Tenon recovery key \(recipient.fingerprint). It opens backups: keep it offline.\n"
         return Secret(Bytes(try Array(remark.utf8) + key.pem().revealed.array))
     }
 

@@ -33,6 +33,7 @@
 // - `Observation/NodeObserver.swift`: the state that a node keeps for its observers.
 // - `Metrics/MetricsPage.swift`: all metrics with their meanings.
 // - `Findings/Finding.swift`: the problems that the status, the console and the alerts share.
+// - `Status/PairState.swift`: the role of a cluster with a standby, and the problems of the pair.
 // - `Survival/TopologyCheck.swift`: the losses that each keyspace survives.
 // - `Verification/TabletVerification.swift`: the comparison of a tablet's replicas with a scan.
 // - `Overview/ClusterSurvey.swift`: the state of the whole cluster, as one node sees it.

@@ -58,7 +58,7 @@ package struct DrillPlan: Sendable {
         clientKill, slowResolver, logStall, hostLoss, dcLoss, cityLoss, homeReturn, twoCityLoss,
         majorityLoss,
         cityDestroyed,
-        upgrade, restore, undo, everything,
+        upgrade, restore, undo, switchOver, switchOverKill, promotion, everything,
     ]
 
     static let leaderKill = DrillPlan(
@@ -272,6 +272,25 @@ package struct DrillPlan: Sendable {
         summary: "undo a wrong delete and a wrong batch of puts beside live transfers",
         injections: [.badWrites], tablets: 3, settings: ["retention=1s"],
         control: "undoOverwritesLaterWrite", ownLoad: UndoDrill.self)
+
+    static let switchOver = DrillPlan(
+        name: "switch-over",
+        summary: "exchange a primary and its standby ten times, under load and with encryption",
+        injections: [.switchOver], tablets: 3, control: "standbyShowsPartialRound",
+        isEncrypted: true, ownLoad: SwitchOverDrill.self)
+
+    static let switchOverKill = DrillPlan(
+        name: "switch-over-kill",
+        summary:
+            "kill the primary, the agent, the follower and the command at each step of a switch-over",
+        injections: [.killSwitchOver], nodes: 1, tablets: 3, control: "yieldingPrimaryWrites",
+        ownLoad: SwitchOverDrill.self)
+
+    static let promotion = DrillPlan(
+        name: "promotion",
+        summary: "lose the primary, promote its standby by force, and fail back",
+        injections: [.losePrimary], tablets: 3, control: "failBackSavesNothing",
+        isEncrypted: true, ownLoad: PromotionDrill.self)
 
     package static func named(_ name: String) -> DrillPlan? { all.first { $0.name == name } }
 

@@ -142,6 +142,15 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// A client deletes and overwrites keys by mistake, while others keep writing.
     case badWrites = "bad-writes"
 
+    /// A primary and its standby exchange their roles.
+    case switchOver = "switch-over"
+
+    /// A process is killed during such an exchange.
+    case killSwitchOver = "kill-switch-over"
+
+    /// The primary is lost, and returns after the forced promotion of its standby.
+    case losePrimary = "lose-primary"
+
     /// A majority of the nodes is destroyed with all files. An operator recovers the survivors.
     case loseMajority = "lose-majority"
 
@@ -155,7 +164,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         case .kill, .silence, .pause, .drain, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
             .abandon, .slowNames, .stalledLog, .move, .upgrade, .badDelete, .badWrites,
-            .loseMajority:
+            .switchOver, .killSwitchOver, .losePrimary, .loseMajority:
             false
         default: true
         }
@@ -179,7 +188,8 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         case .burst, .everything: 60
         case .kill, .silence, .drain, .fill, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
-            .move, .badDelete, .badWrites, .loseMajority, .rekey:
+            .move, .badDelete, .badWrites, .switchOver, .killSwitchOver, .losePrimary,
+            .loseMajority, .rekey:
             3
         }
     }

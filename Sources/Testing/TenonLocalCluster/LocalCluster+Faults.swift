@@ -8,11 +8,13 @@ extension LocalCluster {
     static let killSecondsMax = 10
 
     /// Stops all nodes with SIGTERM, and kills each node that does not end in time. No node runs
-    /// when the method returns.
+    /// when the method returns. The services and the standby of the cluster end, too.
     ///
     /// - Returns: The names of the killed nodes.
     @discardableResult
     package func stop() async throws -> [String] {
+        kill(Service.allCases)
+        var killed = try await LocalPair(of: self)?.second.stop().map { "standby/" + $0 } ?? []
         let running = layout.nodes.compactMap { node in
             process(of: node).map { (node: node, process: $0) }
         }
@@ -20,7 +22,6 @@ extension LocalCluster {
             process.signal(SIGTERM)
             process.signal(SIGCONT)  // A paused process handles SIGTERM after SIGCONT.
         }
-        var killed: [String] = []
         for (node, process) in running {
             if await process.ends(withinSeconds: LocalCluster.stopSecondsMax) { continue }
             killed.append(node.name)
@@ -30,9 +31,11 @@ extension LocalCluster {
         return killed
     }
 
-    /// Sends SIGKILL to all nodes. The method does not throw, so that a failed run can always clean
-    /// up.
+    /// Sends SIGKILL to all nodes and services, also to those of the standby. The method does not
+    /// throw, so that a failed run can always clean up.
     package func kill() {
+        kill(Service.allCases)
+        LocalPair(of: self)?.second.kill()
         for node in layout.nodes { lastProcess(of: node)?.killAndReap() }
     }
 

@@ -76,8 +76,8 @@ package struct ConnectionOptions: ParsableArguments {
         endpoints ?? ProcessInfo.processInfo.environment["TENON_ENDPOINTS"]
     }
 
-    /// Returns the endpoints of the running nodes of the cluster in the current folder. Another
-    /// cluster may have taken the port of a stopped node.
+    /// Returns the endpoints of the running nodes of the cluster in the current folder, and of its
+    /// standby. Another cluster may have taken the port of a stopped node.
     private static func localEndpoints() throws -> [Endpoint] {
         let remedy = "use --endpoints HOST:PORT,… or set TENON_ENDPOINTS"
         guard let own = OwnCluster.here, let cluster = try? LocalCluster.open(directory: own.path)
@@ -86,7 +86,9 @@ package struct ConnectionOptions: ParsableArguments {
                 "No cluster is named, and ./.tenon has no cluster that only you control: \(remedy)."
             )
         }
-        let running = cluster.layout.nodes.filter { cluster.process(of: $0) != nil }
+        let running = (LocalPair(of: cluster)?.clusters ?? [cluster]).flatMap { member in
+            member.layout.nodes.filter { member.process(of: $0) != nil }
+        }
         let endpoints = running.compactMap { try? Endpoint($0.address) }.filter(\.isLoopback)
         guard !endpoints.isEmpty else {
             throw ValidationError(

@@ -82,7 +82,9 @@ struct Tenon: AsyncParsableCommand {
                 ]),
             CommandGroup(
                 name: "Backup",
-                subcommands: [BackupCommand.self, RestoreCommand.self, UndoCommand.self]),
+                subcommands: [
+                    BackupCommand.self, RestoreCommand.self, UndoCommand.self, StandbyCommand.self,
+                ]),
             CommandGroup(
                 name: "Monitoring",
                 subcommands: [ConsoleCommand.self, Events.self, Slow.self, DebugCommand.self]),

@@ -134,7 +134,8 @@ struct RangeDeleter {
     {
         let part = tablet.part(from: position, to: keys.upper)
         let (outcome, point) = try await keyspace.commit(
-            .deleteRange(from: part.from, to: part.to), .part(tablet.id, tablet.generation),
+            .deleteRange(from: part.from, to: part.to),
+            .part(tablet.id, tablet.generation, of: keyspace.name),
             deadline)
         guard case .written(let version) = outcome else { throw outcome.unexpectedAnswer }
         return Point(tablet: point.tablet, version: version)

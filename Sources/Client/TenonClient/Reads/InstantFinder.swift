@@ -160,7 +160,8 @@ struct InstantFinder: Sendable {
             let (tablet, request) = (call.0.tablet, call.1)
             do throws(TenonError) {
                 let answer = try await keyspace.perform(
-                    .ask(.cut(request)), .part(tablet.id, tablet.generation), deadline: end)
+                    .ask(.cut(request)), .part(tablet.id, tablet.generation, of: keyspace.name),
+                    deadline: end)
                 guard case .document(let bytes) = answer, let cut = try? CutAnswer(decoding: bytes)
                 else { throw answer.unexpectedAnswer }
                 return .success(cut)

@@ -73,7 +73,7 @@ extension Keyspace {
     {
         Call(
             work: .write(.step(.prepare(prepare))),
-            route: .part(participant.tablet, participant.generation), deadline: deadline,
+            route: .part(participant.tablet, participant.generation, of: name), deadline: deadline,
             context: context)
     }
 
@@ -124,7 +124,7 @@ extension Keyspace {
         async throws(TenonError) -> (Outcome, Point)?
     {
         let (outcome, point) = try await commit(
-            .transaction(transaction), .part(holder.tablet, holder.generation), deadline)
+            .transaction(transaction), .part(holder.tablet, holder.generation, of: name), deadline)
         switch TransactionRun.ending(of: transaction, answeredBy: outcome) {
         case .committed(let outcome): return (outcome, point)
         case .lost: return nil

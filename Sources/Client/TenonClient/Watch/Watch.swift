@@ -62,7 +62,8 @@ public struct Watch: AsyncSequence, Sendable {
                 var request = poll
                 request.mayWait = false
                 _ = try await keyspace.perform(
-                    .ask(.watch(request)), .part(tablet.tablet, tablet.generation),
+                    .ask(.watch(request)),
+                    .part(tablet.tablet, tablet.generation, of: keyspace.name),
                     deadline: deadline)
                 keyspace.context?.claim?.release(tablet.tablet)
             }
@@ -159,7 +160,8 @@ public struct Watch: AsyncSequence, Sendable {
             keyspace.context?.claim?.release(tablet.tablet)
             let deadline = keyspace.endOfCall(after: nil) + WatchRequest.waitMax
             let call = Call(
-                work: .ask(.watch(request)), route: .part(tablet.tablet, tablet.generation),
+                work: .ask(.watch(request)),
+                route: .part(tablet.tablet, tablet.generation, of: keyspace.name),
                 deadline: deadline, context: keyspace.context)
             let loop = keyspace.client.loop
             requests.tasks[poll] = loop.surroundings.startTask { [mailbox] in

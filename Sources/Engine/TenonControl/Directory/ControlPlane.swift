@@ -246,12 +246,14 @@ package final class ControlPlane {
                 throw refusal
             }
             try access.copy.requireNoAssumedHold(against: order, in: cluster.directory)
+            try replica.controller.state.requireRole(
+                for: order, by: waiter.client.caller.credential)
             var change = try replica.controller.state.change(
                 for: order, by: waiter.client.caller.credential.holder, at: time,
                 isAlive: peers.isAnswering, programs: peers.program,
                 losses: replica.controller.losses(
                     of: peers.identity.lost, abandoned: cluster.abandonedTablets),
-                facts: replica.controller.facts)
+                facts: replica.controller.facts, epoch: peers.identity.epoch)
             guard !change.isEmpty else { return gate.answer(waiter, .done) }
             let second = try replica.controller.state.useApproval(
                 of: order, by: waiter.client.caller.credential, at: time, in: &change)
@@ -298,5 +300,10 @@ package final class ControlPlane {
 
 extension DirectoryOrder {
     /// Whether a program repeats the order all day, so that its events would hide those of people.
-    fileprivate var isRoutine: Bool { if case .backup(.progress) = self { true } else { false } }
+    fileprivate var isRoutine: Bool {
+        switch self {
+        case .backup(.progress), .standby(.report): true
+        default: false
+        }
+    }
 }

@@ -239,6 +239,7 @@ package final class DirectoryFollower {
         let concernsAll =
             hasNewNodes || altersKeyspace || new.logic != cluster.directory.logic
             || new.backups != cluster.directory.backups || new.repair != cluster.directory.repair
+            || new.standby?.heldFrom != cluster.directory.standby?.heldFrom
         let hasQuotas = cluster.concerns(delta) { $0.quota != KeyspaceQuota() }
         guard cluster.apply(delta) else { return false }
         replicas.rememberLoss()

@@ -64,8 +64,8 @@ package final class RulesSpread {
         let floor = access.rules.floor
         guard access.copy.adopt(rules) else { return }
         loop.effects.hasNewRules = true
-        // The release of a hold must wake the search for due values.
-        for tablet in tablets.all where tablet.status.isUnderHold {
+        // The release of a hold, and a promotion, must wake the search for due values.
+        for tablet in tablets.all where tablet.status.keepsDueValues {
             tablets.touch(tablet)
             loop.wantTurn()
         }
@@ -138,6 +138,7 @@ package final class RulesSpread {
         var rules = state.rules
         rules.auditSecret = .empty
         rules.safeguards = Safeguards()
+        rules.pairing = nil
         let behind = peers.identity.withoutLost(state.directory.nodes).filter {
             $0.id != loop.id && access.copy.version(of: $0.id) < rules.version
         }

@@ -4,7 +4,8 @@
 /// replica can send it.
 package struct BackupRequest: Hashable, Sendable {
     package enum Subject: UInt8, Sendable {
-        /// No items, but the leader's ``BackupPage/present``.
+        /// No items, but the leader's ``BackupPage/present`` and ``BackupPage/rulesFloor``. From
+        /// ``ClusterVersion/safeDefaults`` on, the tablet first reaches the request's version.
         case present
         /// Puts and deletes, in the order of keys.
         case values
@@ -110,6 +111,13 @@ package struct BackupPage: Hashable, Sendable {
     package var position: Position?
 
     package init() {}
+
+    /// A further answer to ``BackupRequest/Subject/present``, in the place of the digest: the
+    /// version of the oldest access rules by which the tablet still takes writes (Rule P1).
+    package var rulesFloor: Timestamp {
+        get { Timestamp(digest.count) }
+        set { digest.count = newValue.rawValue }
+    }
 
     /// Layout: count 4 · items · digest 24 · present 8 · (flag 1, next) · (flag 1, position).
     package func encode(to writer: inout ByteWriter) {

@@ -89,7 +89,7 @@ struct Attempts {
             return .again
         case .notLeader where pauses < Attempts.pausesOfElection:
             return .pause(min(nextPause(policy, &random), max(policy.shortest, policy.longest / 2)))
-        case .notLeader, .unavailable:
+        case .notLeader, .unavailable, .notPrimary:
             return .pause(nextPause(policy, &random))
         case .overloaded:
             let asked = TimeSpan.milliseconds(Int(min(refusal.retryAfterMilliseconds, 10_000)))

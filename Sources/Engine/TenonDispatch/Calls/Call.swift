@@ -20,7 +20,10 @@ package struct Call: Sendable {
         /// The leader of a tablet, or the nearest replica for a stale read. The request was clipped
         /// to the key range of this generation. If the range has changed since, the call fails as
         /// ``CallError/Kind/moved``.
-        case part(TabletID, Generation)
+        ///
+        /// After a recovery or a promotion, another keyspace can have a tablet with these numbers.
+        /// The name `of` the keyspace prevents a mix-up.
+        case part(TabletID, Generation, of: String? = nil)
         /// This particular node. The client does not retry: if the node fails, the call fails.
         case node(NodeID)
         /// Any node.
@@ -172,7 +175,8 @@ struct PendingCall {
             let holder = tablets.onlyHolder(
                 of: operation.steps ?? Transaction(conditions: [], then: [operation]))
         else { return nil }
-        call.route = .part(holder.tablet, holder.generation)
+        guard case .part(_, _, let name) = call.route else { return nil }
+        call.route = .part(holder.tablet, holder.generation, of: name)
         return holder.tablet
     }
 
@@ -191,7 +195,7 @@ extension Call {
     package func keyspace(in directory: Directory?) -> String? {
         switch route {
         case .key(let keyspace, _): keyspace
-        case .tablet(let id), .part(let id, _):
+        case .tablet(let id), .part(let id, _, _):
             directory?.tablets.first { $0.id == id }.flatMap { directory?.keyspace($0.keyspace) }?
                 .name
         case .node, .anywhere: nil

@@ -112,7 +112,8 @@ extension Call.Work {
         case .ask(.describe): .directory
         case .ask(.status): .status
         case .ask(.keys), .ask(.cut): .document
-        case .ask(.accessReport), .ask(.security), .ask(.monitor), .ask(.backup), .ask(.lifetime):
+        case .ask(.accessReport), .ask(.activity), .ask(.security), .ask(.monitor), .ask(.backup),
+            .ask(.lifetime):
             .document
         case .ask(.transferLeadership), .ask(.injectFault), .ask(.clearFaults), .ask(.acceptClock):
             .done

@@ -132,8 +132,10 @@ extension Dispatch {
         case (.serverWelcome, .greeting):
             try welcome(try ServerWelcome(from: frame.body), on: link, at: now)
         case (.serverWelcome, .ready):
-            // A node sends a second welcome when it learns the cluster's time.
-            clock.welcome(try ServerWelcome(from: frame.body).clusterTime, at: now)
+            // A node sends a further welcome to tell the cluster's time, or a new term.
+            let welcome = try ServerWelcome(from: frame.body)
+            clock.welcome(welcome.clusterTime, at: now)
+            term = max(term, welcome.term)
         case (.answer, .ready):
             let fits = claimMemory(frame.body.count, for: frame.id, on: link)
             let answer = fits ? try Answer(from: frame.body) : .refusal(Dispatch.noMemory)
@@ -158,11 +160,10 @@ extension Dispatch {
             ProtocolRange.current.agreed(
                 with: ProtocolRange(oldest: welcome.version, newest: welcome.version)) != nil
         else { throw .refused("it speaks protocol version \(welcome.version) only") }
-        guard cluster == .none || welcome.cluster == cluster else {
-            throw .refused("it belongs to the cluster \(welcome.cluster), not to \(cluster)")
-        }
-        guard welcome.epoch >= epoch else {
-            throw .refused("its epoch \(welcome.epoch) was ended by a recovery (now \(epoch))")
+        let isOfPartner = cluster != .none && welcome.cluster != cluster
+        if let problem = isOfPartner ? objection(toPartner: welcome) : objection(to: welcome, link)
+        {
+            throw .refused(problem)
         }
         if let holder = links[link].credential?.holder, holder != .node(welcome.node) {
             throw .refused("\(holder) may not act as node \(welcome.node)")
@@ -170,7 +171,9 @@ extension Dispatch {
         if let target = links[link].tunnelTarget, target != welcome.node {
             throw .refused("its tunnel leads to node \(welcome.node), not to node \(target)")
         }
+        if isOfPartner { changeSides(keeping: link, at: now) }
         cluster = welcome.cluster
+        term = max(term, welcome.term)
         clock.welcome(welcome.clusterTime, at: now)
         let expected = links[link].node
         links[link].welcomed(welcome, at: now)
@@ -207,7 +210,7 @@ extension Dispatch {
         let (dropped, counted) = pending[slot].answerBytes
         guard dropped > 0, let claim = pending[slot].call.context?.claim else { return true }
         let tablet: TabletID? =
-            if case .part(let id, _) = pending[slot].call.route { id } else { nil }
+            if case .part(let id, _, _) = pending[slot].call.route { id } else { nil }
         guard claim.take(Int(dropped), of: tablet) else { return false }
         pending[slot].answerBytes = (0, counted + dropped)
         return true
@@ -281,9 +284,13 @@ extension Dispatch {
         _ slot: Int, _ refusal: Refusal, by link: Int, at now: Instant
     ) {
         if pending[slot].call.mayBeStale, pending[slot].answerBytes.dropped <= 0,
+            refusal.reason != .notPrimary,
             tryNextReplica(slot, after: refusal, by: link, at: now)
         {
             return
+        }
+        if refusal.reason == .notPrimary, !seeksPrimary(after: refusal, at: now) {
+            return complete(slot, .failure(CallError(.unavailable, .notApplied, refusal.message)))
         }
         let isLeaderKnown: Bool
         switch refusal.reason {
@@ -356,7 +363,7 @@ extension Dispatch {
 
     private func tablet(of route: Call.Route) -> TabletID? {
         switch route {
-        case .tablet(let tablet), .part(let tablet, _): return tablet
+        case .tablet(let tablet), .part(let tablet, _, _): return tablet
         case .key(let name, let key):
             guard let keyspace = routes.keyspace(named: name),
                 let tabletIndex = routes.index(in: keyspace, holding: key)

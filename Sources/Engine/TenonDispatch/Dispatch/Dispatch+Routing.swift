@@ -165,7 +165,9 @@ extension Dispatch {
         nextWake = .zero
         let pause = Dispatch.doubtPauseOfTablet * directory.tablets.count
         if pause > settings.pauses.shortest { nextDoubt = now + pause }
-        if let known = routes.directory, directory.isOlder(than: known) { return }
+        if let known = routes.directory, !routes.isOfFormerCluster, directory.isOlder(than: known) {
+            return
+        }
         adopt(directory)
         closeDistrustedLinks(at: now)
         openLinksToNewNodes(at: now)
@@ -184,7 +186,8 @@ extension Dispatch {
 
     /// Routes by `directory` from now on, even if it is older than the known directory.
     package mutating func adopt(_ directory: Directory) {
-        let highestKnown = routes.directory == nil ? nil : routes.highestNode
+        let highestKnown =
+            routes.directory == nil || routes.isOfFormerCluster ? nil : routes.highestNode
         routes.install(directory, near: settings.locality)
         effects.hasNewDirectory = true
         links.assignAddresses(of: directory.nodes)
@@ -224,10 +227,11 @@ extension Dispatch {
             }
             return firstTarget(of: slot, tablet: tabletIndex, now)
                 ?? chooseLeader(at: tabletIndex, for: slot, deadline, now)
-        case .part(let tablet, let generation):
+        case .part(let tablet, let generation, let name):
             guard routes.hasDirectory else { return .directory }
             guard let tabletIndex = routes.index(of: tablet),
-                routes.reference(at: tabletIndex).generation == generation
+                routes.reference(at: tabletIndex).generation == generation,
+                routes.fits(tabletIndex, to: name)
             else {
                 let directory = routes.directory
                 guard let next = pending[slot].followKeys(in: directory),

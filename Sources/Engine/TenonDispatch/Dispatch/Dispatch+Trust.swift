@@ -16,7 +16,9 @@ extension Dispatch {
         links[link].credential = credential
         // The hello leaves only now.
         links[link].watch.asked(at: now)
-        return distrust(of: credential)
+        // The welcome tells whether the directory speaks about this node.
+        let isOpen = routes.directory?.pairing?.isPaired == true && mayLeadToPartner(links[link])
+        return isOpen && credential.holder.isNode ? nil : distrust(of: credential)
     }
 
     /// Returns the reason why a certificate belongs to no member; nil if the node is accepted.
@@ -24,7 +26,7 @@ extension Dispatch {
         guard case .node(let node) = credential.holder else {
             return "\(credential.holder) may not act as a node"
         }
-        guard let directory = routes.directory else { return nil }
+        guard let directory = routes.directory, !routes.isOfFormerCluster else { return nil }
         if directory.revokedNodes.contains(where: { $0.covers(credential) }) {
             return "certificate \(credential.serial) of node \(node) was revoked"
         }
@@ -35,7 +37,7 @@ extension Dispatch {
 
     /// Closes the links to nodes that a new directory shows as removed or revoked.
     mutating func closeDistrustedLinks(at now: Instant) {
-        for link in links.indices {
+        for link in links.indices where links[link].isOfKnownNode {
             if let problem = links[link].credential.flatMap(distrust) {
                 hangUp(link, problem, at: now)
             }

@@ -102,8 +102,10 @@ package struct Dispatch {
     package internal(set) var routes = RouteTable()
     var sessions: SessionAllocator
     package internal(set) var clock = ClusterClock()
-    /// The cluster of the first welcome. The client refuses nodes of other clusters.
+    /// The cluster of the first welcome, or its partner. The client refuses nodes of other clusters.
     var cluster = ClusterID.none
+    /// The highest term of all welcomes (Rule B8).
+    var term: UInt32 = 0
     /// The highest epoch of all welcomes. The client refuses nodes of a lower epoch (Rule C10).
     var epoch = Epoch.first
     var rollCall = RollCall()

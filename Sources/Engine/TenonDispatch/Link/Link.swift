@@ -147,6 +147,25 @@ package struct Link {
         if node != self.node { (self.node, isChosen) = (node, false) }
     }
 
+    /// Whether a welcome or a directory has named the node of the link.
+    var isOfKnownNode: Bool { node != nil || owner != nil }
+
+    /// Forgets the node, because the client has left its cluster. Unless the program has named the
+    /// endpoint, the link stays closed until a directory lists the endpoint again.
+    mutating func disown() {
+        node = nil
+        owner = nil
+        isChosen = false
+        isNew = false
+        if !isGiven, state != .ready, !isOpening { state = .resting(until: .distantFuture) }
+    }
+
+    /// Gives the link to a node that lists its endpoint.
+    mutating func own(by node: NodeID) {
+        owner = node
+        if state == .resting(until: .distantFuture) { state = .idle }
+    }
+
     /// Sets the entry of a tunnel. After a failure, the next entry has its turn.
     mutating func enter(atOneOf entries: [HostAndPort], _ random: inout SeededGenerator) {
         guard !entries.isEmpty else { return }

@@ -21,9 +21,10 @@ extension [Link] {
             }
         }
         for (node, endpoint) in missing {
-            let link = firstIndex { $0.owner == nil && $0.endpoint == endpoint } ?? count
+            let link =
+                firstIndex { $0.owner == nil && !$0.isTunnel && $0.endpoint == endpoint } ?? count
             if link == count { append(Link(endpoint: endpoint)) }
-            self[link].owner = node
+            self[link].own(by: node)
             if self[link].state != .ready || self[link].node == nil { self[link].assign(to: node) }
         }
     }

@@ -40,12 +40,35 @@ package struct RouteTable {
     /// Whether a directory of the client's epoch has arrived.
     private(set) var hasDirectory = false
 
+    /// Whether ``directory`` is from the partner of the client's cluster.
+    private(set) var isOfFormerCluster = false
+    /// Whether callers may still use the numbers of tablets in another history.
+    private(set) var hasLeftHistory = false
+
+    /// Stops routing by the directory, because the client has changed to the partner (Rule B8).
+    mutating func forgetCluster() {
+        isOfFormerCluster = directory != nil
+        highestNode = NodeID(0)
+        leaveHistory()
+    }
+
+    private mutating func leaveHistory() {
+        hasDirectory = false
+        hasLeftHistory = directory != nil
+        leaders = leaders.map { _ in NodeID(0) }
+    }
+
+    /// Whether the tablet at `tabletIndex` may belong to the keyspace that a call names.
+    func fits(_ tabletIndex: Int, to name: String?) -> Bool {
+        guard hasLeftHistory, let name else { return true }
+        return keyspaces[name] == references[tabletIndex].keyspace
+    }
+
     /// Stops routing by a directory from before `epoch`, and returns whether there is one. The two
     /// histories can use one number for different keyspaces or tablets (Rule C14).
     mutating func outdate(before epoch: Epoch) -> Bool {
         guard let known = directory?.epoch, known < epoch else { return false }
-        hasDirectory = false
-        leaders = leaders.map { _ in NodeID(0) }
+        leaveHistory()
         return true
     }
 
@@ -76,6 +99,7 @@ package struct RouteTable {
         highestNode = max(highestNode, directory.nodes.map(\.id).max() ?? highestNode)
         (self.directory, hasDirectory) = (directory, true)
         tablets = directory.tablets
+        isOfFormerCluster = false
     }
 
     /// Returns the replicas with data of the tablet at `tabletIndex`, and their distances.

@@ -212,16 +212,21 @@ extension StateMachine {
         }
     }
 
-    /// Returns the newest value of `key`, and its due time if the value expires.
-    package func getWithDue(_ key: Bytes, blocks: PinnedBlocks)
+    /// Returns the value of `key`, and its due time if the value expires.
+    ///
+    /// - Parameter version: a version that the tablet has reached; nil for the newest value.
+    package func getWithDue(_ key: Bytes, at version: Timestamp? = nil, blocks: PinnedBlocks)
         -> StoreRead<Result<(ReadAnswer, due: Timestamp?), ReadError>>
     {
         guard bounds.contains(key) else { return .ready(.failure(.outsideTablet)) }
-        let row = store.get(LifetimeRow.key(of: key), at: .newest, blocks: blocks)
-        switch (row, store.get(.user(key), at: .newest, blocks: blocks)) {
+        if let version, version < readFloor {
+            return .ready(.failure(.historyGone(floor: readFloor)))
+        }
+        let row = store.get(LifetimeRow.key(of: key), at: version ?? .newest, blocks: blocks)
+        switch (row, store.get(.user(key), at: version ?? .newest, blocks: blocks)) {
         case (.needs(let read), _), (_, .needs(let read)): return .needs(read)
         case (.ready(let row), .ready(let value)):
-            let closed = lowestVote(writing: [key])?.previous ?? lastVersion
+            let closed = version ?? lowestVote(writing: [key])?.previous ?? lastVersion
             let due = LifetimeRow(of: key, row?.bytes).due(of: value?.version)
             return .ready(.success((ReadAnswer(value: value, at: closed), due)))
         }

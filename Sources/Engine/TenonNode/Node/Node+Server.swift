@@ -1,5 +1,6 @@
 import TenonControl
 package import TenonCore
+import TenonDataDirectory
 package import TenonNodeLoop
 import TenonPeers
 import TenonReplica
@@ -21,6 +22,11 @@ extension Node {
     package var diskReserveBytes: Int { host.space.reserve.bytes }
     /// The time of the cluster; nil while unknown (Rule S2).
     package var clusterTime: WallTime? { clock.runningTime }
+
+    /// The epoch that HTTP clients follow, which includes the term of a pair.
+    package var rank: Epoch {
+        gate.access.copy.side?.pairing.rank(in: identity.epoch) ?? identity.epoch
+    }
 
     /// Returns the state and the counters of this node. - Complexity: O(tablets).
     package func status(now: Instant) -> NodeStatus { reporter.status(now: now) }

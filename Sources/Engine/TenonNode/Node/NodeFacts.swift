@@ -28,6 +28,8 @@ final class NodeFacts: HostFacts {
 
     func isReceivingSnapshot(of tablet: TabletID) -> Bool { snapshots.isReceiving(tablet) }
 
+    var isPrimary: Bool { access.copy.side?.isPrimary ?? true }
+
     func isUnderHold(_ keyspace: KeyspaceID) -> Bool {
         access.copy.safeguards(of: keyspace)?.holds.isEmpty == false
     }

@@ -1,5 +1,6 @@
 import TenonControl
 import TenonCore
+import TenonDataDirectory
 import TenonNodeLoop
 import TenonNodeSettings
 import TenonPeerWire
@@ -53,6 +54,10 @@ final class ClientRequests {
         _ frame: Frame, from client: ClientConnection, _ signature: SignatureVerdict, now: Instant
     ) {
         gate.meter.now = now
+        // A client that has written here must know the term, or an older primary could win it back.
+        if let side = access.copy.side, side.term != client.toldTerm {
+            welcomeAgain(client, now: now)
+        }
         do {
             switch frame.kind {
             case .request:
@@ -74,6 +79,12 @@ final class ClientRequests {
         } catch {
             gate.dismiss(client, "malformed request: \(error)")
         }
+    }
+
+    /// Tells a client the present time and term, unless its connection is closed.
+    func welcomeAgain(_ client: ClientConnection?, now: Instant) {
+        guard let client else { return }
+        gate.welcome(client, (peers.formation.cluster, peers.identity.epoch), now: now)
     }
 
     /// Starts all requests of a batch, or returns false and starts none.
@@ -152,7 +163,7 @@ final class ClientRequests {
         }
         switch single.request.body {
         case .get(let key, let at, let staleness): read(.get(key, at: at), staleness)
-        case .lifetime(let key, let staleness): read(.lifetime(key), staleness)
+        case .lifetime(let key, let staleness): read(.lifetime(key, at: single.mark), staleness)
         case .getMany(let keys, let at, let staleness): read(.getMany(keys, at: at), staleness)
         case .scan(let scan): read(.scan(scan), scan.staleness)
         case .cut(let cut): read(.cut(cut), cut.staleness)
@@ -172,7 +183,8 @@ final class ClientRequests {
         case .transferLeadership(let node):
             gate.answer(waiter, tablet.transferLeadership(to: node, now: now))
         case .contentDigest: gate.answer(waiter, tablet.orderContentDigest())
-        case .write, .describe, .status, .injectFault, .clearFaults, .acceptClock, .security,
+        case .write, .describe, .status, .activity, .injectFault, .clearFaults, .acceptClock,
+            .security,
             .monitor, .compact:
             preconditionFailure("request \(waiter.request) has passed no check for a tablet")
         }
@@ -186,7 +198,7 @@ final class ClientRequests {
         let client = single.waiter.client
         let now = single.now
         switch body {
-        case .describe, .status, .accessReport, .keys:
+        case .describe, .status, .activity, .accessReport, .keys:
             try Stop.ifRefused(surveyRefusal(of: body, for: client, now: now))
         default: break
         }
@@ -194,6 +206,11 @@ final class ClientRequests {
         case .describe:
             return .directory(access.clip(control.directory.describe(), for: client.caller))
         case .status: return .status(reporter.status(for: client.caller, now: now))
+        case .activity:
+            try checkEpoch(of: single)
+            let time = loop.clock.runningTime.map(Timestamp.init) ?? .zero
+            let replicas = tablets.all.compactMap(\.status.activity)
+            return .document(NodeActivity(at: time, replicas).encoded())
         case .injectFault, .clearFaults: return .refusal(Self.faultsDenied)
         case .security(.checkMasterKey): return control.keys.checkMasterKey()
         case .security: return .refusal(Self.noCertificates)

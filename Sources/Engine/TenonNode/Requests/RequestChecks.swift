@@ -4,6 +4,7 @@ import TenonNodeLoop
 import TenonPeers
 import TenonReplica
 import TenonReplicaHost
+import TenonRequestGate
 import TenonWire
 
 /// A single request, or all requests of a batch (Rule Q8), on the way through the checks.
@@ -22,6 +23,8 @@ protocol Arrival {
     mutating func checkRights(_ requests: ClientRequests) throws(Stop)
     /// Stops a request that the node answers without a tablet.
     func checkDestination(_ requests: ClientRequests) throws(Stop)
+    /// The role of the cluster in its pair (Rules B8 to B10).
+    mutating func check(_ side: SideCheck, _ requests: ClientRequests) throws(Stop)
     /// The state of the keyspace (Rule D2).
     func checkKeyspace(of tablet: Tablet, _ requests: ClientRequests) throws(Stop)
     /// The queues and the rates of the node (Rules Q1, Q2).
@@ -59,6 +62,9 @@ extension ClientRequests {
         try arrival.checkRights(self)
         try arrival.checkDestination(self)
         try checkEpoch(of: arrival)
+        if let side = access.copy.side, arrival.isForData, !arrival.header.keyspace.isSystem {
+            try arrival.check(side, self)
+        }
         let id = arrival.header.tablet
         guard let tablet = tablets.peek(id) else { throw .answer(.refusal(missing(id))) }
         if arrival.isGet {

@@ -1,5 +1,6 @@
 import TenonCore
 import TenonKV
+import TenonNodeLoop
 import TenonNodeSettings
 import TenonReplica
 import TenonRequestGate
@@ -14,6 +15,8 @@ struct SingleRequest: Arrival {
     private(set) var command = Bytes()
     /// The keys that the command reads when it is applied.
     private(set) var keysRead: [KeyRead] = []
+    /// The version at which a standby reads; nil on a primary (Rule B9).
+    private(set) var mark: Timestamp?
     private var participants: [Participant] = []
     private var session: Session?
     /// Nil if the rights were checked before the request waited for its turn.
@@ -51,6 +54,21 @@ struct SingleRequest: Arrival {
         if let answer = try requests.answerWithoutTablet(self) { throw .answer(answer) }
     }
 
+    mutating func check(_ side: SideCheck, _ requests: ClientRequests) throws(Stop) {
+        mark = side.isPrimary ? nil : requests.cluster.directory.standby?.readAt
+        let time = requests.loop.clock.time
+        guard let answer = side.answer(to: &request, readAt: mark ?? .zero, at: time) else {
+            return
+        }
+        switch answer {
+        case .refusal: requests.noteRefusal(of: request)
+        // The welcome corrects the client's estimate of the time.
+        case .outcome: requests.welcomeAgain(requests.gate[waiter.client.id], now: now)
+        default: break
+        }
+        throw .answer(answer)
+    }
+
     func checkKeyspace(of tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
         try Stop.ifRefused(tablet.keyspaceGate.refusal(of: request, by: waiter.client.caller))
     }
@@ -60,7 +78,9 @@ struct SingleRequest: Arrival {
         let isStale = if case .none = staleness { false } else { true }
         // A request that the tablet will only redirect uses no quota.
         if tablet.isLeader || isStale {
-            let tenant = waiter.kind == .scan ? tablet.tenant(of: request) : header.keyspace
+            var tenant = waiter.kind == .scan ? tablet.tenant(of: request) : header.keyspace
+            // The primary has applied the quotas to the writes of a follower.
+            if header.trace.isReplay { tenant = .streams }
             switch requests.gate.awaitTurn(for: request, of: tenant, &waiter, now: now) {
             case .now: break
             case .queued: throw .leftToGate
@@ -108,6 +128,7 @@ struct SingleRequest: Arrival {
     func checkQuotas(of tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
         let admission = requests.gate.admission
         guard tablet.isLeader, tablet.sharesSessions || admission.limitsBytes,
+            !header.trace.isReplay,
             let refusal = tablet.sessionRefusal(of: session, by: waiter, now: now)
                 ?? admission.quotaRefusal(
                     of: command, in: tablet.keyspace, by: waiter.client.caller)

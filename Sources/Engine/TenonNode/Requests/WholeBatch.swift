@@ -1,5 +1,6 @@
 import TenonCore
 import TenonKV
+import TenonNodeLoop
 import TenonReplica
 import TenonRequestGate
 import TenonWaiting
@@ -37,6 +38,10 @@ struct WholeBatch: Arrival {
 
     /// Gets and writes always need a tablet.
     func checkDestination(_ requests: ClientRequests) {}
+
+    func check(_ side: SideCheck, _ requests: ClientRequests) throws(Stop) {
+        try require(side.admits(batch, at: requests.loop.clock.time))
+    }
 
     func checkKeyspace(of tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
         try Stop.ifRefused(isPlanted(.batchSkipsGate) ? nil : tablet.keyspaceGate.refusal)

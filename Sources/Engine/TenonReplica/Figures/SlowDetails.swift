@@ -25,7 +25,7 @@ extension PendingRead {
         waiter.withTrail {
             $0.phases.replicating = confirmation
             switch question {
-            case .get(let key, _), .lifetime(let key): $0.key = key
+            case .get(let key, _), .lifetime(let key, _): $0.key = key
             case .getMany(let keys, _): $0.key = keys.first
             case .batch(let body): $0.key = self.waiter.members?.first.map { body[$0.payload] }
             case .scan(let scan): $0.key = scan.from

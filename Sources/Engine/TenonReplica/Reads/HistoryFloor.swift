@@ -19,6 +19,8 @@ struct HistoryFloor {
     var holds = HistoryHolds()
     /// The records of backups, which hold the floor back as well (Rule B1).
     var backups: [BackupRecord] = []
+    /// The version that the readers of a standby need, until the follower moves it (Rule B9).
+    var standby: Timestamp?
     /// The time for which old versions stay readable. Nil while the keyspace is unknown: the floor
     /// then does not move.
     var retention: TimeSpan?
@@ -57,6 +59,7 @@ struct HistoryFloor {
         var all = backups.filter { $0.holds(at: time) }.map {
             HistoryHolder(.backup, named: $0.name, at: $0.heldFrom)
         }
+        if let standby { all.append(HistoryHolder(.backup, named: "standby", at: standby)) }
         if let scan = holds.oldest(now: now) { all.append(HistoryHolder(.scan, at: scan)) }
         if let vote { all.append(HistoryHolder(.transaction, at: vote)) }
         let unheld = min(lastWrite, Timestamp(time).earlier(by: retention))
@@ -83,6 +86,7 @@ struct HistoryFloor {
             next = min(next, max(oldest, lastAtBound))
         }
         for backup in backups where backup.holds(at: time) { next = min(next, backup.heldFrom) }
+        if let standby { next = min(next, standby) }
         guard min(next, sample) > floor, floor < lastWrite,
             next >= lastWrite || next.earlier(by: retention / 8) > floor
         else { return nil }

@@ -8,7 +8,7 @@ package import TenonWire
 package struct PendingRead {
     package enum Question {
         case get(Bytes, at: Timestamp?)
-        case lifetime(Bytes)
+        case lifetime(Bytes, at: Timestamp?)
         /// The gets of ``RequestWaiter/members``, with the body of their batch.
         case batch(Bytes)
         case getMany([Bytes], at: Timestamp?)
@@ -57,12 +57,13 @@ package struct PendingRead {
     /// The version that the client asked for; nil for the newest.
     var version: Timestamp? {
         switch question {
-        case .get(_, let at), .getMany(_, let at): at
-        case .lifetime, .batch: nil
+        case .get(_, let at), .getMany(_, let at), .lifetime(_, let at): at
+        case .batch: nil
         case .scan(let request): request.at
         case .cut(let request): request.at
         case .watch(let request): request.reaching
-        case .backup(let request): request.subject == .present ? nil : request.through
+        case .backup(let request):
+            request.subject == .present && request.through == .zero ? nil : request.through
         }
     }
 

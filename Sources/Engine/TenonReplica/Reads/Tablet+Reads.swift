@@ -182,7 +182,7 @@ extension Tablet {
             }
         case .getMany(let keys, let at): return lookUp(keys, at: at ?? chosen, for: &read, age: age)
         case .batch(let body): return lookUpBatch(&read, keysIn: body).map { .ready($0) }
-        case .lifetime(let key): return lookUpLifetime(of: key, blocks, age: age)
+        case .lifetime(let key, let at): return lookUpLifetime(of: key, at: at, blocks, age: age)
         case .watch(let request):
             serve(request, of: read, into: &output)
             return nil
@@ -210,6 +210,7 @@ extension Tablet {
             return Tablet.makeAnswer(found) { page in
                 var page = request.tying(page, to: generation)
                 page.present = max(machine.lastVersion, times.agreed.map(Timestamp.init) ?? .zero)
+                if request.subject == .present { page.rulesFloor = machine.rulesFloor }
                 return .document(page.encoded())
             }
         } catch {
@@ -242,11 +243,14 @@ extension Tablet {
         }
     }
 
-    private func lookUpLifetime(of key: Bytes, _ blocks: PinnedBlocks, age: ReadAge)
+    private func lookUpLifetime(
+        of key: Bytes, at version: Timestamp?, _ blocks: PinnedBlocks, age: ReadAge
+    )
         -> StoreRead<Answer>
     {
         let now = max(machine.lastVersion, times.agreed.map(Timestamp.init) ?? .zero)
-        return Tablet.makeAnswer(machine.getWithDue(key, blocks: blocks)) { found, due in
+        return Tablet.makeAnswer(machine.getWithDue(key, at: version, blocks: blocks)) {
+            found, due in
             let left = due.map { max($0, now).wallTime.milliseconds - now.wallTime.milliseconds }
             let point = ReadPoint(tablet: self.id, version: found.at, age: age)
             return .document(

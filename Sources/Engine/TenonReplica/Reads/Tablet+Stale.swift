@@ -105,7 +105,9 @@ extension Tablet {
     /// the client accepts, refuses the read and returns nil.
     func checkAge(of read: PendingRead, into output: inout TabletOutput) -> ReadAge? {
         // All replicas have equal data at a closed version, so the age does not matter.
-        guard read.staleness != .none, read.fixedVersion == nil else { return .newest }
+        guard read.staleness != .none else { return .newest }
+        // A standby has chosen its mark for the client, and lags behind the primary.
+        if let version = read.fixedVersion { return version.isMark ? .unknown : .newest }
         // A read that was confirmed after its arrival sees every write that was acknowledged before
         // its arrival.
         if read.isConfirmed { return .within(milliseconds: 0) }

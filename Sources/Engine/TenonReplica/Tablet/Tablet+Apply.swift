@@ -133,6 +133,8 @@ extension Tablet {
         raft.applied(through: entry.index)
         clock.observe(machine.lastVersion)
         history.noteApplied(machine.lastVersion)
+        let command = upkeep != nil && entry.mergeStep == nil ? onlyCommand(of: entry) : nil
+        lastChange.noteApplied(through: machine.lastVersion, upkeep: command?.operation)
         if !isWitness { digests.note(entry.index, machine.logDigest.value) }
         if entry.kind == .configuration { configurationCommitted(at: entry.index, into: &output) }
         if entry.kind == .noop {
@@ -148,7 +150,11 @@ extension Tablet {
         noteStep(into: &output)
         guard upkeep != nil else { return }
         agenda.hasChores = true
-        if entry.mergeStep == nil { beginContentDigest(askedBy: entry) }
+        guard let command, command.operation == .contentDigest else { return }
+        // The leader asks all replicas for a digest of their content (Rule S5).
+        digests.content.begin(
+            over: machine, isSlow: command.taggedFields == ContentDigest.slowMark,
+            now: times.lastTurn)
     }
 
     private func answerDigestQuestion(at index: LogIndex, into output: inout TabletOutput) {
@@ -157,18 +163,13 @@ extension Tablet {
         output.nodeMessages.append((node, .logDigest(report, isQuestion: false)))
     }
 
-    /// Starts a content digest if `entry` requests one (Rule S5). The request is an upkeep command,
-    /// which is always the only command of its entry.
-    private func beginContentDigest(askedBy entry: Entry) {
+    /// Returns the command of an applied entry that has only one.
+    private func onlyCommand(of entry: Entry) -> Command? {
         do {
             var commands = try CommandBatch(payload: entry.payload).commandReaders()
-            guard let bytes = try commands.next() else { return }
+            guard let bytes = try commands.next() else { return nil }
             var reader = ByteReader(bytes)
-            let command = try Command(from: &reader)
-            guard command.operation == .contentDigest else { return }
-            digests.content.begin(
-                over: machine, isSlow: command.taggedFields == ContentDigest.slowMark,
-                now: times.lastTurn)
+            return try Command(from: &reader)
         } catch {
             preconditionFailure("an entry that was applied cannot be read: \(error)")
         }

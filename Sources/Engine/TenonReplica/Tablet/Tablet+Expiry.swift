@@ -24,11 +24,14 @@ struct ExpirySearch {
     var reviewNotBefore = Instant.zero
     /// Whether the keyspace is under a legal hold, by the access rules of ``rulesVersion``.
     private(set) var isHeld = false
+    /// Whether no value expires: under a hold, and in a cluster that is not the primary (Rule B9).
+    private(set) var keepsDueValues = false
     private(set) var rulesVersion: Timestamp?
 
     /// Takes the node's access rules (Rule H1).
-    mutating func follow(rules version: Timestamp, isHeld: Bool) {
+    mutating func follow(rules version: Timestamp, isHeld: Bool, isPrimary: Bool) {
         self.isHeld = isHeld && !isPlanted(.heldValuesExpire)
+        keepsDueValues = self.isHeld || !isPrimary
         rulesVersion = version
     }
 }
@@ -58,7 +61,7 @@ extension Tablet {
     }
 
     private func searchDeadline(at time: WallTime) -> Instant? {
-        guard let next = machine.nextExpiry, !expiry.isHeld else { return nil }
+        guard let next = machine.nextExpiry, !expiry.keepsDueValues else { return nil }
         guard next > Timestamp(time) else { return expiry.notBefore }
         let left = next.wallTime.milliseconds - time.milliseconds + 1
         let span = min(left, UInt64(ExpirySearch.sleepMax.wholeMilliseconds))
@@ -112,7 +115,7 @@ extension Tablet {
     func proposeExpiry(of expiries: [Expiry]) -> LogIndex? {
         guard knowsHolds else { return nil }
         return proposeUpkeep(
-            [.expire(expiries)], above: .zero, terms: LifeCycleTerms(isHeld: expiry.isHeld))
+            [.expire(expiries)], above: .zero, terms: LifeCycleTerms(isHeld: expiry.keepsDueValues))
     }
 
     /// Returns a refusal if a command could miss an older lifetime, and so make a value permanent.

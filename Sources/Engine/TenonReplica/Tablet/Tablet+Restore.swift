@@ -43,6 +43,7 @@ extension Tablet {
     private func replace(by restored: StateMachine, into output: inout TabletOutput) {
         let previous = generation
         machine = restored
+        lastChange = LastChange(at: restored.lastVersion)
         // A snapshot from after a split has a smaller key range.
         if generation != previous, !isPlanted(.staleRangeProposed) {
             reached(.rangeReplacedBySnapshot)

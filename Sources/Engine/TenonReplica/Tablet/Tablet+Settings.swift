@@ -44,6 +44,7 @@ extension Tablet {
             $0.retention > .zero ? $0.retention : configuration.retention
         }
         history.backups = keyspace.isSystem ? [] : cluster.directory.backups
+        history.standby = keyspace.isSystem ? nil : cluster.directory.standby?.heldFrom
         raft.mayShareLeases = settings.clusterVersion >= .safeDefaults
         // Without shared promises, a lease needs the group's own heartbeats (Rule C15).
         let usedLeases = exchange(&raft.usesLeases, with: listed?.policy.reads == .lease)
@@ -67,6 +68,6 @@ extension Tablet {
 
 /// The setting that the access rules decide.
 extension TabletStatus {
-    /// Whether the keyspace is under a legal hold, by the rules of the replica's last visit.
-    package var isUnderHold: Bool { tablet.expiry.isHeld }
+    /// Whether no value expires, by the rules of the replica's last visit.
+    package var keepsDueValues: Bool { tablet.expiry.keepsDueValues }
 }

@@ -52,6 +52,8 @@ package protocol HostFacts {
     func isReceivingSnapshot(of tablet: TabletID) -> Bool
     /// Whether the access rules put the keyspace under a legal hold (Rule H1).
     func isUnderHold(_ keyspace: KeyspaceID) -> Bool
+    /// Whether the node's access rules let clients write (Rule B8).
+    var isPrimary: Bool { get }
 }
 
 /// The part of a turn's work that a visit does.
@@ -101,7 +103,9 @@ extension Tablet {
         raft.note(turn.roundTrips, slack: turn.slack, now: turn.now)
         times.newestAcceptable = turn.loop.clock.newestAcceptable
         if expiry.rulesVersion != turn.rulesVersion {
-            expiry.follow(rules: turn.rulesVersion, isHeld: node.isUnderHold(keyspace))
+            expiry.follow(
+                rules: turn.rulesVersion, isHeld: node.isUnderHold(keyspace),
+                isPrimary: node.isPrimary)
         }
     }
 

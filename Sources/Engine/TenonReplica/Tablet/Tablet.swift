@@ -61,6 +61,7 @@ package final class Tablet {
     var trimmer: LogTrimmer
     var scrub: ScrubState
     var history: HistoryFloor
+    var lastChange: LastChange
     var digests = ReplicaDigests()
     var timestamps = TimestampGuard()
     var times = TabletTimes()
@@ -87,6 +88,7 @@ package final class Tablet {
         history = HistoryFloor(
             lastWrite: machine.lastVersion,
             earlier: raft.sampleVersions(below: machine.appliedIndex))
+        lastChange = LastChange(at: machine.lastVersion)
         self.raft = raft
         self.store = store
         self.machine = machine

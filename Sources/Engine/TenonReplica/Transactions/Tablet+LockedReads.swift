@@ -107,7 +107,7 @@ extension Tablet {
 
     private func lowestVote(against question: PendingRead.Question) -> Timestamp? {
         switch question {
-        case .get(let key, _), .lifetime(let key): machine.lowestVote(writing: [key])
+        case .get(let key, _), .lifetime(let key, _): machine.lowestVote(writing: [key])
         case .getMany(let keys, _): machine.lowestVote(writing: keys)
         // Each get with a locked key leaves its batch at the look-up.
         case .batch, .cut: nil
@@ -127,7 +127,7 @@ extension PendingRead {
     fileprivate var linearizableKey: Bytes? {
         guard staleness == .none else { return nil }
         return switch question {
-        case .get(let key, _), .lifetime(let key): key
+        case .get(let key, _), .lifetime(let key, _): key
         case .getMany(let keys, _): keys.count == 1 ? keys[0] : nil
         case .scan, .cut, .watch, .backup, .batch: nil
         }

@@ -58,8 +58,9 @@ package final class AccessCheck {
         guard keyspace <= copy.rules.lastKeyspace || keyspace == .audit else {
             throw Refusal.rulesOutdated
         }
-        let mode = copy.rules.audited.mode(of: keyspace)
         let isSystem = keyspace.isSystem || request.header.tablet == .directory
+        if request.header.trace.isReplay { return try admitReplay(request, caller, isSystem) }
+        let mode = copy.rules.audited.mode(of: keyspace)
         let safeguards = copy.safeguards(of: keyspace)
         if mode == .off, !isSystem, case .none = safeguards, caller.mayUseAllData { return }
         let operation = try request.body.decodedOperation()
@@ -75,6 +76,16 @@ package final class AccessCheck {
         }
         waiter.followUp = try followUp(
             of: &request, operation, evidence == nil ? mode : .strict, caller, evidence, now: now)
+    }
+
+    /// Checks a request of the follower. The primary has applied the safeguards to these writes, and
+    /// has recorded them.
+    private func admitReplay(_ request: Request, _ caller: Caller, _ isSystem: Bool) throws(Refusal)
+    {
+        guard caller.principal.isFollower, copy.side?.pairing.role == .standby, !isSystem else {
+            throw deny(request, nil, caller, because: "only the follower of a standby may replay")
+        }
+        try requirePermission(request, try request.body.decodedOperation(), caller)
     }
 
     /// Whether the rules allow each request of a batch, and ask for no record, safeguard or count.
@@ -127,6 +138,10 @@ package final class AccessCheck {
     package func imposeTerms(
         on command: inout Bytes, _ checked: inout CheckedCommand, in keyspace: KeyspaceID
     ) throws(CommandRefusal) {
+        // On a standby, values expire only by the deletions of the primary.
+        if copy.side?.pairing.role == .standby, !keyspace.isSystem {
+            return command = try checked.impose(LifeCycleTerms(isHeld: true), on: command)
+        }
         guard let terms = copy.safeguards(of: keyspace)?.terms, !terms.isEmpty,
             terms.isHeld || !isOfGateway(command, in: keyspace)
         else { return }
@@ -336,7 +351,10 @@ package final class AccessCheck {
         let isAgent =
             caller.rights.allowsEverywhere(.export)
             && rules.safeguards.admitsAgent(caller.credential)
-        if !isAgent { copy.custody.recipient?.label = .empty }
+        if !isAgent {
+            copy.custody.recipient?.label = .empty
+            copy.pairing = copy.pairing?.withoutSecret
+        }
         return caller.rights.duties.contains(.operator) ? copy : copy.clipped(to: caller.rights)
     }
 }

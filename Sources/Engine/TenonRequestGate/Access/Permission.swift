@@ -30,15 +30,19 @@ enum Permission {
                 ? nil : lacks(.scan)
         case .cut(let cut): denial(of: cut, in: keyspace, caller.rights)
         case .watch(let watch): denial(of: watch, in: keyspace, caller.rights)
+        case .backup(let backup)
+        where backup.subject == .present && caller.rights.duties.contains(.operator):
+            nil
         case .backup(let backup):
             caller.rights.allows(
                 .export, from: backup.keys.lower, to: backup.keys.upper, in: keyspace)
                 ? nil : lacks(.export)
-        case .direct(.backup(.begin)), .direct(.backup(.progress)), .keys(.forBackup),
+        case .direct(.backup(.begin)), .direct(.backup(.progress)), .activity, .keys(.forBackup),
             .direct(.key(.enrolAgent)), .direct(.key(.custody(.notePlace))):
             caller.rights.allowsEverywhere(.export)
                 ? nil : "may not export all keyspaces: see `tenon access test`"
         case .direct(.backup(.end)) where caller.rights.allowsEverywhere(.export): nil
+        case .direct(.standby(let order)): denial(of: order, for: caller)
         case .direct(.key(.custody(.noteOrigin))): needs([.operator], caller)
         case .direct(.key), .keys(.export), .keys(.beginExport), .keys(.confirmExport):
             needs([.security], caller)
@@ -64,6 +68,16 @@ enum Permission {
         case .direct, .transferLeadership, .contentDigest, .compact, .acceptClock, .injectFault,
             .clearFaults:
             needs([.operator], caller)
+        }
+    }
+
+    private static func denial(of order: StandbyOrder, for caller: Caller) -> String? {
+        switch order {
+        case .pair, .unpair: needs([.security], caller)
+        case .report, .mirror, .step(.admit, _):
+            caller.principal.isFollower ? nil : "is not the follower: see `tenon standby status`"
+        case .step(let step, _) where step.isOfFollower && caller.principal.isFollower: nil
+        case .step, .wish: needs([.operator], caller)
         }
     }
 

@@ -37,6 +37,8 @@ package struct RulesCopy {
     private let assumedHolds: [KeyspaceID]
     /// The safeguards of the rules, and the assumed holds.
     private var guarded: [KeyspaceSafeguards] = []
+    /// The check by the pairing of the rules; nil if the cluster has never had a partner.
+    package private(set) var side: SideCheck?
 
     /// - Parameter found: the rules with which the node starts; nil if they are unknown.
     package init(_ found: AccessRules?, assumedHolds: [KeyspaceID] = []) {
@@ -44,11 +46,12 @@ package struct RulesCopy {
         rules = found ?? .founding
         isKnown = found != nil
         saved = found?.version
-        collectSafeguards()
+        prepareChecks()
     }
 
-    private mutating func collectSafeguards() {
+    private mutating func prepareChecks() {
         guarded = assumingHolds(rules.safeguards).keyspaces
+        side = rules.pairing.map(SideCheck.init)
     }
 
     /// The name under which clients see an assumed hold.
@@ -89,7 +92,7 @@ package struct RulesCopy {
     package mutating func adopt(_ newer: AccessRules) -> Bool {
         guard !isKnown || newer.version > rules.version else { return false }
         rules = newer
-        collectSafeguards()
+        prepareChecks()
         isKnown = true
         nextAnnouncement = .zero
         nextRequest = .zero

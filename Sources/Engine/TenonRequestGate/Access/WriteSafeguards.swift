@@ -36,6 +36,7 @@ extension KeyspaceSafeguards {
     /// Returns the action of a request that needs two persons; nil if it takes none (Rule H4).
     func coveredAction(of body: RequestBody, _ operation: Operation?) -> GuardedAction.Kind? {
         switch body {
+        case .backup(let backup) where backup.subject == .present: return nil
         case .scan, .backup: return guardsExports ? .export : nil
         case .cut(let cut): return guardsExports && !cut.ranges.isEmpty ? .export : nil
         case .watch(let watch):

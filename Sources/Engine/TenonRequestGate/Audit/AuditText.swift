@@ -28,7 +28,7 @@ extension RequestBody {
         case .transferLeadership, .acceptClock, .injectFault, .clearFaults, .security, .compact:
             true
         case .write, .get, .lifetime, .getMany, .scan, .describe, .status, .contentDigest, .direct,
-            .accessReport, .monitor, .watch, .backup, .cut:
+            .accessReport, .activity, .monitor, .watch, .backup, .cut:
             false
         }
     }
@@ -40,7 +40,7 @@ extension RequestBody {
         case .scan: ("scan", "")
         case .cut(let cut): (cut.keys.isEmpty ? "scan" : "get", "")
         case .watch: ("watch", "")
-        case .backup: ("backup", "")
+        case .backup, .activity: ("backup", "")
         case .describe: ("describe", "")
         case .status, .monitor: ("status", "")
         case .transferLeadership(let node): ("tablet lead", "to node \(node)")
@@ -123,6 +123,7 @@ extension DirectoryOrder {
             ("backup run", "\(record.name) by \(record.agent)")
         case .backup(.end(let name)): ("backup end", name)
         case .beginUndo(let notice): ("undo", notice.auditDetail)
+        case .standby(let order): order.auditText
         }
     }
 }

@@ -20,6 +20,8 @@ package final class ClientConnection {
     var version: UInt16 = 0
     /// Whether the client has received the cluster's time (Rule S3).
     var isTimeTold = false
+    /// The ``Pairing/term`` of the last welcome.
+    package internal(set) var toldTerm: UInt32 = 0
     var streak = ExcessStreak()
 
     /// Reads that wait until the client has read other answers.

@@ -29,6 +29,8 @@ package struct AccessRules: Hashable, Sendable {
     package var auditSecret = Secret.empty
     /// Clients get the safeguards with the directory, because older clients could not read them here.
     package var safeguards = Safeguards()
+    /// The cluster's part in a pair. Clients get it with the directory, too.
+    package var pairing: Pairing?
 
     /// The largest size of the encoded rules, in bytes. Nodes send the rules in one message.
     package static let bytesMax = 256 << 10
@@ -84,15 +86,18 @@ extension AccessRules: WireValue {
     private static let safeguardsBit: UInt64 = 1 << 63
     /// The same for their later part.
     private static let laterPartBit: UInt64 = 1 << 62
+    /// The bit of the encoded floor that announces a pairing.
+    private static let pairingBit: UInt64 = 1 << 63
 
     /// Layout:
     ///
     ///     version 8 · floor 8 · last keyspace 4 · roles · grants · tokens · revocations ·
-    ///     invitations · audited keyspaces · audit start 8 · audit secret · safeguards, if any
+    ///     invitations · audited keyspaces · audit start 8 · audit secret · pairing, if any ·
+    ///     safeguards, if any
     package func encode(to writer: inout ByteWriter) {
         let laterBit = safeguards.hasLaterPart ? Self.laterPartBit : 0
         writer.uint64(version.rawValue | laterBit | (safeguards.isEmpty ? 0 : Self.safeguardsBit))
-        writer.identifier(floor)
+        writer.uint64(floor.rawValue | (pairing == nil ? 0 : Self.pairingBit))
         writer.identifier(lastKeyspace)
         writer.list(roles)
         writer.list(grants)
@@ -102,6 +107,7 @@ extension AccessRules: WireValue {
         writer.list(audited)
         writer.uint64(auditStart)
         writer.lengthPrefixed(auditSecret.revealed)
+        pairing?.encode(to: &writer)
         if !safeguards.isEmpty { safeguards.encode(to: &writer) }
         if laterBit != 0 { safeguards.encodeLaterPart(to: &writer) }
     }
@@ -110,7 +116,8 @@ extension AccessRules: WireValue {
         let first = try reader.uint64()
         let bits = first & Self.safeguardsBit == 0 ? 0 : Self.safeguardsBit | Self.laterPartBit
         version = Timestamp(first & ~bits)
-        floor = try reader.identifier(Timestamp.self)
+        let second = try reader.uint64()
+        floor = Timestamp(second & ~Self.pairingBit)
         lastKeyspace = try reader.identifier(KeyspaceID.self)
         guard floor <= version, version.rawValue < Limits.numberBound, !lastKeyspace.isSystem else {
             throw .malformed("rules of version \(version) with floor \(floor)")
@@ -124,6 +131,7 @@ extension AccessRules: WireValue {
         auditStart = try reader.uint64()
         auditSecret = Secret(
             try reader.lengthPrefixedBytes("secret", atMost: Self.digestBytes).compacted())
+        if second & Self.pairingBit != 0 { pairing = try Pairing(from: &reader) }
         guard first & Self.safeguardsBit != 0 else { return }
         safeguards = try Safeguards(from: &reader)
         guard !safeguards.isEmpty else { throw .malformed("empty safeguards") }

@@ -8,6 +8,8 @@ extension Directory {
         var copy = Directory(version: version, nodes: nodes, keyspaces: keyspaces, tablets: tablets)
         (copy.repair, copy.obstacles) = (repair, obstacles)
         copy.logic = logic
+        copy.pairing = pairing?.withoutSecret
+        copy.standby = standby
         for place in keyspaces.indices { copy.keyspaces[place].policy.homes = [] }
         for place in tablets.indices {
             (copy.tablets[place].lower, copy.tablets[place].upper) = (Bytes(), nil)
@@ -27,6 +29,7 @@ extension Directory {
         if rights.duties.isEmpty, !rights.allowsEverywhere(.export) {
             (copy.backups, copy.drops) = ([], [])
             (copy.encryption, copy.custody) = (nil, KeyCustody())
+            copy.standby = nil
         }
         copy.tablets = tablets.filter { $0.id == .directory }
         let byKeyspace = Dictionary(grouping: tablets, by: \.keyspace)

@@ -9,6 +9,8 @@ package struct Principal: Sendable {
     package private(set) var problem: String?
     /// The next end date. From then on, this value is out of date.
     package private(set) var validUntil = WallTime.never
+    /// Whether this is the follower of the cluster's ``Pairing``.
+    package private(set) var isFollower = false
 
     /// Creates a principal without a name and without rights.
     package init() {}
@@ -22,6 +24,14 @@ package struct Principal: Sendable {
         } else if let digest = credential.token {
             adopt(token: digest, by: rules, at: time)
         } else if !credential.holder.isNode {
+            isFollower = rules.pairing?.isFollower(credential) == true
+            var rules = rules
+            // Grants would give it the same rights on the primary, whose rules the standby mirrors.
+            if isFollower, rules.pairing?.role != .primary {
+                rules.grants = AccessRole.builtIn.map { [name] in
+                    Grant(principal: name, role: $0.name, until: .never)
+                }
+            }
             collectRights(by: rules, at: time)
         }
     }

@@ -47,7 +47,7 @@ package struct KeyspaceMetrics: Sendable {
     /// By the raw value of ``RequestKind``.
     package var requests = InlineArray<8, Requests>(repeating: Requests())
     /// By the raw value of ``Refusal/Reason``.
-    package var refusals = InlineArray<14, UInt64>(repeating: 0)
+    package var refusals = InlineArray<15, UInt64>(repeating: 0)
     /// Writes whose client was told that the outcome is unknown.
     package var unknownOutcomes: UInt64 = 0
     /// The time from the proposal of an entry to its commit.

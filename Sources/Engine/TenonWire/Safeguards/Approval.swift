@@ -22,6 +22,8 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
         case prune = 13
         /// Reverts commits (Rule B7). Only from ``ClusterVersion/safeDefaults`` on.
         case undo = 14
+        /// Promotes a standby, or ends a pair (Rule B8). From the same version on.
+        case promote = 15
 
         /// The name on the command line.
         package var name: String {
@@ -39,6 +41,7 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
             case .exempt: "exempt"
             case .prune: "prune"
             case .undo: "undo"
+            case .promote: "promote"
             }
         }
 
@@ -52,7 +55,7 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
             case .deleteRange, .export: ["KEYSPACE"]
             case .exempt: ["KEYSPACE", "PRINCIPAL"]
             case .prune: ["KEEP"]
-            case .exportKey, .switchOff: []
+            case .exportKey, .switchOff, .promote: []
             }
         }
 

@@ -98,7 +98,7 @@ extension Safeguards {
 
 /// The safeguards of one keyspace.
 package struct KeyspaceSafeguards: Hashable, Sendable, WireValue {
-    package let keyspace: KeyspaceID
+    package var keyspace: KeyspaceID
     /// The lifetime of each new value whose write names none.
     package var defaultLifetime: TimeSpan?
     /// The names of the legal holds. Each hold is released on its own (Rule H1).

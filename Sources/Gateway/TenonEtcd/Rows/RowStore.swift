@@ -18,7 +18,7 @@ struct SpaceRefusal: Error, CustomStringConvertible {
 
 /// The keyspace below a gateway. Tests keep it in memory.
 protocol RowStore: Sendable {
-    /// Returns bytes that change with each restore and each recovery.
+    /// Returns bytes that change with each restore, each recovery and each promotion.
     func origin() async throws -> Bytes
     /// Reads at least one row, linearizably if `version` is nil.
     func read(_ keys: [Bytes], at version: Timestamp?) async throws
@@ -90,6 +90,8 @@ package struct ClusterRows: RowStore {
         writer.identifier(directory.cluster)
         writer.identifier(directory.epoch)
         writer.identifier(current.id)
+        // A fail-back can have replaced rows that this cluster wrote in an earlier term.
+        if let term = directory.pairing?.term, term > 1 { writer.uint32(term) }
         return Bytes(writer.take())
     }
 

@@ -89,8 +89,9 @@ function verdict(data) {
   const some = all => list(all.length > 4 ? [...all.slice(0, 3), `${count(all.length - 3)} more`] : all);
   const lost = [...names(lostCities), ...names(silent.filter(node => !names(lostCities).includes(node.city)))];
   const loss = lost.length ? `${list(lost)} ${lost.length > 1 ? 'do' : 'does'} not answer. ` : '';
-  const service = stopped.length ? `${some(stopped)} ${stopped.length > 1 ? 'take' : 'takes'} no writes.` : 'All data is served.';
-  const tone = stopped.length ? 'bad' : lost.length || atRisk.length ? 'warn' : 'good';
+  const service = stopped.length ? `${some(stopped)} ${stopped.length > 1 ? 'take' : 'takes'} no writes.`
+    : data.pair?.role === 'standby' ? `This cluster is the standby${standbyState(data).headline}.` : 'All data is served.';
+  const tone = stopped.length ? 'bad' : lost.length || atRisk.length || data.findings.some(isOfStandby) ? 'warn' : 'good';
   const facts = [
     `${data.nodes.length - silent.length} of ${plural(data.nodes.length, 'node')} up`, plural(data.tabletCount, 'tablet'),
     atRisk.length ? `at risk: ${some(atRisk)}` : 'no keyspace at risk', `security: ${data.security}`,
@@ -104,6 +105,67 @@ function findings(data) {
   const hidden = data.findingCount - data.findings.length;
   return shown.length > 0 && card('Findings', hidden > 0 ? `tenon status --json lists ${count(hidden)} more.` : '',
     h('ul.remarks.findings', shown.map(finding)));
+}
+
+const isOfStandby = ({ kind }) => kind === 'standbyBehind' || kind === 'standbyDiffers';
+const hasFinding = (data, wanted) => data.findings.some(({ kind }) => kind === wanted);
+
+function standbyState(data) {
+  if (hasFinding(data, 'standbyDiffers')) return { tone: 'bad', text: 'differs', headline: ', and differs from the primary' };
+  if (hasFinding(data, 'standbyBehind')) return { tone: 'warn', text: 'behind', headline: ', and is behind' };
+  if (data.pair.lagMs === null) return { tone: 'plain', text: 'first copy', headline: ', and has no whole copy yet' };
+  return data.pair.follower.copying ? { tone: 'plain', text: 'copying', headline: '' } : { tone: 'good', text: 'follows', headline: '' };
+}
+
+// Returns the stations of a write as the standby sees them: the primary, its backup and this cluster.
+function stationsOfStandby(data) {
+  const { role, term, partnerEndpoints, lagMs, follower } = data.pair;
+  const { location, newestMs, delayMs, comparison: last } = follower ?? {};
+  const { tone, text } = role === 'promoting' ? { tone: 'bad', text: role } : standbyState(data);
+  const compared = !last ? 'not compared yet'
+    : `${last.differences ? `${plural(last.differences, 'key')} differed` : 'equal to the primary'} ${span(data.timeMs - last.timeMs)} ago`;
+  return [
+    { name: 'Primary', figure: `Term ${term}`, facts: [h('code', partnerEndpoints.replaceAll(',', ' '))] },
+    { name: 'Backup', figure: newestMs ? `${span(data.timeMs - newestMs)} old` : 'Not read yet', facts: [location && h('code', location), newestMs && 'as the follower last saw it'] },
+    {
+      name: 'Standby', isOwn: true, state: [tone, text], isCut: role === 'promoting' || hasFinding(data, 'standbyBehind'),
+      figure: lagMs === null ? 'No copy yet' : `${span(lagMs)} behind`, facts: [delayMs > 0 && `delay of ${span(delayMs)}`, compared],
+    }];
+}
+
+// Returns the same stations as the primary sees them. It hears nothing from its standby.
+function stationsOfPrimary(data) {
+  const { role, term, partnerEndpoints } = data.pair;
+  const end = Math.max(0, ...data.backups.map(backup => backup.completeThroughMs ?? 0));
+  const isLate = data.backups.every(backup => backup.late);
+  const partner = hasFinding(data, 'windowOpen') ? { name: 'Old primary', figure: 'May take writes', state: ['warn', 'not fenced'], isCut: true }
+    : role === 'deposed' ? { name: 'New primary', figure: `Term ${term}`, isCut: true }
+      : { name: 'Standby', facts: ['Its own console shows its lag.'] };
+  return [
+    {
+      name: role === 'deposed' ? 'Old primary' : 'Primary', isOwn: true, figure: role === 'deposed' ? 'Fenced' : `Term ${term}`,
+      state: role !== 'primary' ? ['bad', role] : data.stopped.length ? ['bad', 'stopped'] : ['good', 'takes writes'], facts: [],
+    },
+    {
+      name: 'Backup', figure: end ? `${span(data.timeMs - end)} old` : 'No full copy', state: isLate && ['warn', 'late'], isCut: isLate,
+      facts: [list(names(data.backups))],
+    },
+    { ...partner, facts: [h('code', partnerEndpoints.replaceAll(',', ' ')), ...partner.facts ?? []] }];
+}
+
+// Draws the way of a write from the primary through its backup to the standby.
+function pair(data) {
+  if (!data.pair) return null;
+  const stations = ['standby', 'promoting'].includes(data.pair.role) ? stationsOfStandby(data) : stationsOfPrimary(data);
+  const arrow = isCut => h('svg.arrow', { class: isCut ? 'cut' : '', viewBox: '0 0 32 32', 'aria-hidden': true },
+    h('path', { d: isCut ? 'M2 16h5m18 0h5M12 12l8 8m0-8l-8 8' : 'M3 16h25m-7-7l7 7-7 7' }));
+  const station = ({ name, isOwn, isCut, state, figure, facts }, place) => h('li', place > 0 && arrow(isCut),
+    h('.station', { class: isOwn ? 'own' : '' },
+      h('.station-head', h('h3', name), isOwn && h('span.tag', 'this cluster'), state && badge(...state)),
+      figure && h('p.figure', figure), facts.filter(Boolean).map(fact => h('p.note', fact))));
+  const warnings = data.findings.filter(isOfStandby);
+  return card('Primary and standby', 'The standby follows the backup of the primary.', h('ol.stations', stations.map(station)),
+    warnings.length > 0 && h('ul.remarks.findings', warnings.map(finding)));
 }
 
 function tiles({ history, stopped }) {
@@ -171,7 +233,7 @@ function nodeTable(data) {
   const onDisk = ({ logBytes, storeBytes }) =>
     h('span', { title: `${bytes(logBytes)} of log files, ${bytes(storeBytes)} of tables` }, bytes(logBytes + storeBytes));
   const used = node => node.diskSizeBytes ? 1 - node.diskFreeBytes / node.diskSizeBytes : 0;
-  const warnings = data.findings.filter(({ severity }) => severity === 'warning');
+  const warnings = data.findings.filter(each => each.severity === 'warning' && !isOfStandby(each));
   const remarks = [...data.repair.remarks, ...data.nodes.filter(node => node.reachable)
     .flatMap(node => node.unreadyReasons.map(reason => `${node.name} is not ready: ${reason}`))];
   return card('Nodes', '“On disk” counts log files and tables. A silent node shows its last known figures.', table('Nodes', [
@@ -187,7 +249,7 @@ function nodeTable(data) {
 function overview(data) {
   const { history } = data;
   const lines = (writes, reads) => [{ name: 'Writes', values: writes, kind: 'first' }, { name: 'Reads', values: reads, kind: 'second' }];
-  return [verdict(data), findings(data), tiles(data), places(data),
+  return [verdict(data), findings(data), pair(data), tiles(data), places(data),
     h('.pair', chart('Operations per second', history.timeMs, lines(history.writes, history.reads), count),
       chart('Latency, p99', history.timeMs, lines(history.writeP99Micros, history.readP99Micros), micros)),
     nodeTable(data)];
@@ -350,7 +412,7 @@ function drills(data) {
   const ago = time => `${span(data.timeMs - time)} ago`;
   const tile = level => {
     const passed = Math.max(0, ...data.drills.filter(drill => drill.level === level).map(drill => drill.passedAtMs ?? 0));
-    const [tone, text] = !passed ? [level === data.levelToRehearse ? 'warn' : 'plain', 'Not rehearsed']
+    const [tone, text] = !passed ? [level === data.levelToRehearse && !data.pair?.follower ? 'warn' : 'plain', 'Not rehearsed']
       : data.timeMs - passed > 90 * 864e5 ? ['warn', 'Overdue'] : ['good', 'Passed'];
     return h('.card.rehearsal', h('.card-head', h('h2', `Loss of a ${levels[level][0]}`), badge(tone, text)),
       h('p.figure', passed ? ago(passed) : 'never'), h('code', `tenon drill run custom --lose ${level}=…`));
@@ -360,7 +422,7 @@ function drills(data) {
     card('Last run of each drill', '', !data.drills.length ? empty('No drill has run on this cluster.', 'A drill leaves its result here when it ends.')
       : table('Drills', [
         ['Drill', drill => drill.name], ['Result', drill => drill.passed ? badge('good', 'passed') : badge('bad', 'failed')],
-        ['Loss of', drill => levels[drill.level][0]], ['Ran', drill => ago(drill.ranAtMs), 'number'],
+        ['Loss of', drill => levels[drill.level]?.[0] ?? '–'], ['Ran', drill => ago(drill.ranAtMs), 'number'],
         ['Longest pause', drill => micros(drill.gapMs * 1e3), 'number'], ['Writes lost', drill => count(drill.lost), 'number']], data.drills))];
 }
 

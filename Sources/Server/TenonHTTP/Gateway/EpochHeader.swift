@@ -25,7 +25,8 @@ enum EpochHeader {
         guard known <= own else {
             throw Response(
                 .serviceUnavailable, error: "unavailable",
-                "a recovery has ended epoch \(own) of this node: ask a node of epoch \(known)")
+                "a recovery or a promotion has ended epoch \(own) of this node: ask a node of "
+                    + "epoch \(known)")
         }
     }
 }

@@ -14,7 +14,7 @@ extension Directory {
     /// A backup without a full copy has no recovery point yet, and its own alert.
     private func lateBackups(at time: WallTime) -> [Finding] {
         let regular = backups.filter { $0.name != BackupRecord.onceName }
-        return regular.filter { $0.completeThrough > .zero && $0.isLate(at: time) }.map { backup in
+        return regular.filter { $0.completeThrough > .zero && isLate($0, at: time) }.map { backup in
             Finding(
                 kind: .backupLate,
                 reason: "the backup \(backup.name) misses its RPO of \(backup.objective.text): it "

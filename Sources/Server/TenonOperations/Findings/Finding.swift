@@ -10,9 +10,9 @@ package struct Finding: Hashable, Sendable {
     package enum Severity: String, CaseIterable, Sendable {
         /// A keyspace takes no writes.
         case stopped
-        /// A keyspace serves, but lacks copies or misses its policy.
+        /// A keyspace serves, but lacks copies, misses its policy, or may have a second primary.
         case atRisk
-        /// A node or a backup has a problem.
+        /// A node, a backup or a standby has a problem.
         case warning
     }
 
@@ -24,6 +24,7 @@ package struct Finding: Hashable, Sendable {
         case nodeSilent, nodeSlow, linkMissing, replicaDamaged, faultInjection
         case clockWrong, clockStopped, timeAhead
         case backupDamaged, backupLate
+        case promotionUnfinished, deposed, windowOpen, standbyBehind, standbyDiffers
         /// A warning of a node about itself or the rules.
         case node(NodeWarning.Kind)
 
@@ -33,7 +34,8 @@ package struct Finding: Hashable, Sendable {
                 .noTime, .notStarted, .restoring, .quotaReached, .tooFewCopies, .policyMissed,
                 .moveBlocked, .nodeSilent, .nodeSlow, .linkMissing, .replicaDamaged,
                 .faultInjection, .clockWrong, .clockStopped, .timeAhead, .backupDamaged,
-                .backupLate,
+                .backupLate, .promotionUnfinished, .deposed, .windowOpen, .standbyBehind,
+                .standbyDiffers,
             ] + NodeWarning.Kind.allCases.filter { $0 != .quota }.map(Kind.node)
     }
 
@@ -68,17 +70,28 @@ extension Finding.Kind {
     package var severity: Finding.Severity {
         switch self {
         case .noMajority, .noSecondSite, .disksFull, .disksStalled, .copiesUnusable, .noLeader,
-            .noTime, .notStarted, .restoring, .quotaReached:
+            .noTime, .notStarted, .restoring, .quotaReached, .promotionUnfinished, .deposed:
             .stopped
-        case .tooFewCopies, .policyMissed, .moveBlocked: .atRisk
+        case .tooFewCopies, .policyMissed, .moveBlocked, .windowOpen: .atRisk
         case .nodeSilent, .nodeSlow, .linkMissing, .replicaDamaged, .faultInjection, .clockWrong,
-            .clockStopped, .timeAhead, .backupDamaged, .backupLate, .node:
+            .clockStopped, .timeAhead, .backupDamaged, .backupLate, .standbyBehind, .standbyDiffers,
+            .node:
             .warning
         }
     }
 
-    /// Whether a failure has stopped the keyspace, and not an operator's restore or quota.
-    var isOutage: Bool { severity == .stopped && self != .restoring && self != .quotaReached }
+    /// Whether a failure has stopped the keyspace, and not a restore, a quota or a change of roles.
+    var isOutage: Bool {
+        severity == .stopped && self != .restoring && self != .quotaReached && !concernsPair
+    }
+
+    /// Whether the finding is a problem of the ``PairState``.
+    package var concernsPair: Bool {
+        switch self {
+        case .promotionUnfinished, .deposed, .windowOpen, .standbyBehind, .standbyDiffers: true
+        default: false
+        }
+    }
 
     /// The anchor of a section in `Docs/Guides/Runbooks.md`.
     var runbook: String {
@@ -100,6 +113,10 @@ extension Finding.Kind {
         case .timeAhead: "the-cluster-time-is-ahead"
         case .backupDamaged: "a-backup-is-damaged"
         case .backupLate: "a-backup-is-old"
+        case .promotionUnfinished: "a-promotion-is-unfinished"
+        case .deposed, .windowOpen: "the-old-primary-needs-a-fail-back"
+        case .standbyBehind: "the-standby-is-behind"
+        case .standbyDiffers: "the-standby-differs"
         case .node(.predictedFailure): "a-disk-is-slow"
         case .node(.diskFull): "a-disk-fills-up"
         case .node(.memory): "memory-is-short"

@@ -113,6 +113,8 @@ struct KeyspaceFindings {
                     ])
             }
             if keyspace.state == .restoring {
+                // The follower opens the keyspace after its copy. An operator must not do so.
+                guard directory.pairing?.role != .standby else { return nil }
                 return Finding(
                     kind: .restoring, keyspaces: [name], reason: "its restore has not ended",
                     remedies: [.resumeRestore, .endRestore(keyspace: name)])

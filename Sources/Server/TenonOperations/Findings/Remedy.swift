@@ -22,14 +22,16 @@ package enum Remedy: Hashable, Sendable {
     case endRestore(keyspace: String)
     case raiseQuota(keyspace: String)
     case acceptClock
+    /// Follow the advice of the ``PairState``, whose commands need the addresses of both clusters.
+    case mendPair(String)
     /// Run `tenon` with these arguments, which only read.
     case look([String])
 
-    /// The arguments of `tenon`; nil for a step on the hosts. The operator fills in the words in
-    /// capitals.
+    /// The arguments of `tenon`; nil for a step on the hosts or on a pair. The operator fills in the
+    /// words in capitals.
     package var command: [String]? {
         switch self {
-        case .start, .freeSpace, .checkHost, .addNode: nil
+        case .start, .freeSpace, .checkHost, .addNode, .mendPair: nil
         case .undrain(let node): ["node", "undrain", node]
         case .replace(let node): ["node", "replace", node, "NEW"]
         case .lift(let name): ["keyspace", "alter", name, "--ack", "majority", "--force"]
@@ -67,6 +69,7 @@ package enum Remedy: Hashable, Sendable {
         case .endRestore: "to use the incomplete data, run \(line)"
         case .raiseQuota: "delete data, or run \(line)"
         case .acceptClock: "correct the clocks; if they are right now, run \(line)"
+        case .mendPair(let advice): advice
         case .look: "see \(line)"
         }
     }

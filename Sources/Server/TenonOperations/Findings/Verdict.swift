@@ -21,7 +21,8 @@ package struct Verdict: Sendable {
         let keyspaces = KeyspaceFindings(directory, check, nodes.compactMap(\.status)).all
         let ofNodes = NodeFindings(directory: directory, lost: check.down, nodes: nodes)
         let time = nodes.compactMap(\.status?.clock.time).min()
-        let all = Self.merged(keyspaces + ofNodes.all + directory.backupFindings(at: time))
+        let ofPair = directory.pairFindings(at: nodes.clusterTime)
+        let all = Self.merged(keyspaces + ofPair + ofNodes.all + directory.backupFindings(at: time))
         findings = Finding.Severity.allCases.flatMap { severity in
             all.filter { $0.kind.severity == severity }
         }

@@ -235,15 +235,18 @@ extension MetricsPage {
         page.begin(
             .gauge, "drill_passed_timestamp_seconds",
             "End of the last run of a drill that has passed on this cluster; 0 if none has.")
-        if let level = check.levelToRehearse(in: reading.directory) {
+        // A drill writes, so a standby cannot run one.
+        if reading.directory.standby == nil,
+            let level = check.levelToRehearse(in: reading.directory)
+        {
             // A result from an earlier layout would raise an alert that no drill can end.
-            for drill in reading.directory.drills where drill.level <= level {
+            for drill in reading.directory.lossDrills where drill.level <= level {
                 page.add(
                     drill.passedAt.milliseconds / 1_000,
                     ["drill": drill.name, "level": drill.level.name])
             }
             // Without a series, no alert could fire on a cluster that was never drilled.
-            if !reading.directory.drills.contains(where: { $0.level == level }) {
+            if !reading.directory.lossDrills.contains(where: { $0.level == level }) {
                 page.add(0, ["drill": "(none)", "level": level.name])
             }
         }

@@ -39,6 +39,7 @@ struct MetricsPage {
         addStorage()
         addGarbage()
         addUpkeep()
+        addPair()
     }
 
     var bytes: [UInt8] { page.bytes }

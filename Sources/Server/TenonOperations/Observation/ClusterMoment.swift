@@ -6,7 +6,7 @@ package struct ClusterMoment: Hashable, Sendable {
     package var time: WallTime
     /// Whether ``time`` is the time of the cluster (Rule S2).
     package var isAgreed: Bool
-    /// The epoch of the node; nil while the node reads its data folder.
+    /// The epoch of the node with the term of its pair; nil while the node reads its data folder.
     package var epoch: Epoch?
     /// The number of the node; nil while the node reads its data folder.
     package var node: NodeID?

@@ -21,6 +21,9 @@ struct Overview: Sendable {
         let encryption = EncryptionReport(survey.directory.encryption, survey.status.nodes)
         let verdict = survey.status.verdict()
         let findings = verdict?.findings ?? []
+        let backups = survey.directory.backups.map {
+            survey.directory.json(of: $0, at: survey.time)
+        }
         tablets = TabletRow.mostNotable(of: rows)
         members = [
             .init("timeMs", .integer(survey.time.milliseconds)),
@@ -49,7 +52,8 @@ struct Overview: Sendable {
                 "levelToRehearse",
                 survey.check.levelToRehearse(in: survey.directory).map { .string($0.name) } ?? .null
             ),
-            .init("backups", .array(survey.directory.backups.map { $0.json(at: survey.time) })),
+            .init("backups", .array(backups)),
+            .init("pair", PairState(of: survey.directory, at: survey.time)?.overview ?? .null),
             .init("comparison", survey.directory.comparison?.json ?? .null),
             .init("verification", survey.directory.verification?.json ?? .null),
             .init("events", .array(Self.events(of: survey))),
@@ -159,6 +163,34 @@ extension HistoryPoint {
     }
 }
 
+extension PairState {
+    /// The data of the picture. Only a standby knows the follower.
+    fileprivate var overview: JSON {
+        [
+            "role": .string(pairing.role.name), "term": .integer(newestTerm),
+            "partnerEndpoints": .string(pairing.partnerEndpoints),
+            "lagMs": lag.map { .integer($0.wholeMilliseconds) } ?? .null,
+            "follower": progress?.overview ?? .null,
+        ]
+    }
+}
+
+extension StandbyProgress {
+    fileprivate var overview: JSON {
+        let result: JSON? = comparison.map {
+            [
+                "timeMs": .integer($0.beganAt.wallTime.milliseconds),
+                "differences": .integer($0.differences),
+            ]
+        }
+        return [
+            "location": .string(location), "copying": .bool(isCopying),
+            "newestMs": newest == .zero ? .null : .integer(newest.wallTime.milliseconds),
+            "delayMs": .integer(delay.wholeMilliseconds), "comparison": result ?? .null,
+        ]
+    }
+}
+
 extension VerificationRecord {
     fileprivate var json: JSON {
         ["failed": .integer(failed), "timeMs": .integer(ranAt.milliseconds)]
@@ -168,7 +200,8 @@ extension VerificationRecord {
 extension DrillRecord {
     fileprivate var json: JSON {
         [
-            "name": .string(name), "level": .string(level.name), "passed": .bool(hasPassed),
+            "name": .string(name), "level": isOfRecovery ? .null : .string(level.name),
+            "passed": .bool(hasPassed),
             "gapMs": .integer(gap.wholeMilliseconds), "lost": .integer(lost),
             "ranAtMs": .integer(ranAt.milliseconds),
             "passedAtMs": passedAt.milliseconds == 0 ? .null : .integer(passedAt.milliseconds),

@@ -14,7 +14,7 @@ extension StatusReport {
             "cluster": nodes.lazy.compactMap { $0.status?.cluster }.first
                 .map { .string($0.description) } ?? .null,
             "repair": repair?.json ?? .null,
-            "comparison": comparison?.json ?? .null,
+            "comparison": comparison?.json ?? .null, "pair": pair?.json ?? .null,
             "nodes": .array(nodes.map(json)),
             "atRest": encryption.plan == nil ? .null : encryption.json,
         ]

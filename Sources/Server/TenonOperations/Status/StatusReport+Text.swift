@@ -10,19 +10,23 @@ extension StatusReport {
         var (general, ofNodes) = ([Finding](), [Finding]())
         for finding in verdict?.findings ?? [] where finding.kind.severity == .warning {
             switch finding.kind {
-            case .node, .faultInjection, .backupDamaged, .backupLate: general.append(finding)
+            case .node, .faultInjection, .backupDamaged, .backupLate, .standbyBehind,
+                .standbyDiffers:
+                general.append(finding)
             default: ofNodes.append(finding)
             }
         }
         let holders = nodes.flatMap { $0.status?.tablets ?? [] }.holderLines
         let parts: [[String]] =
             [
-                ["security: \(security)"], verdict?.lines ?? [], encryptionLine, modeLine,
+                ["security: \(security)"], verdict?.lines ?? [], pairLine, encryptionLine, modeLine,
                 general.lines, repair?.remarks ?? [], comparisonLine, ["", nodeTable],
                 ofNodes.lines, ["", spaceTable], holders, ["", tabletTable],
             ]
         return parts.joined().joined(separator: "\n")
     }
+
+    private var pairLine: [String] { pair.map { ["pair: \($0.summary)"] } ?? [] }
 
     private var comparisonLine: [String] { comparison.map { [$0.text] } ?? [] }
 

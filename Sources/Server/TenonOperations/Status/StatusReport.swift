@@ -30,6 +30,8 @@ package struct StatusReport: Sendable {
     /// The progress of re-replication; nil if unknown.
     let repair: RepairReport?
     let comparison: ComparisonRecord?
+    /// The cluster's part in its pair; nil without a partner.
+    let pair: PairState?
     /// The highest applied index of each tablet. The lag of a replica is the distance to this
     /// index.
     private let appliedMax: [TabletID: UInt64]
@@ -93,6 +95,7 @@ package struct StatusReport: Sendable {
         lost = down
         repair = directory.map(RepairReport.init)
         comparison = directory?.comparison
+        pair = directory.flatMap { PairState(of: $0, at: nodes.clusterTime) }
         mode = directory.map { down.isEmpty ? .normal : ClusterMode(TopologyCheck($0, down: down)) }
         let replicas = nodes.flatMap { $0.status?.tablets ?? [] }
         appliedMax = Dictionary(replicas.map { ($0.tablet, $0.applied) }, uniquingKeysWith: max)
@@ -105,5 +108,13 @@ package struct StatusReport: Sendable {
 
     func lag(_ tablet: NodeStatus.Tablet) -> UInt64 {
         (appliedMax[tablet.tablet] ?? 0) - tablet.applied
+    }
+}
+
+extension [StatusReport.Node] {
+    /// The earliest time that a node reports for the cluster; zero if no node knows the time.
+    var clusterTime: WallTime {
+        compactMap(\.status?.clock.time).filter { $0.milliseconds > 0 }.min()
+            ?? WallTime(milliseconds: 0)
     }
 }

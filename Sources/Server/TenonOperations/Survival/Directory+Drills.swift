@@ -32,3 +32,14 @@ extension TopologyCheck {
         return directory.keyspaces.allSatisfy { $0.isDropped || others.count(where: $0.admits) > 1 }
     }
 }
+
+extension DrillRecord {
+    /// Whether the drill rehearses a change of roles or an undo. Such a drill does not show that the
+    /// cluster survives the loss of a place, whatever its level is.
+    package var isOfRecovery: Bool { ["switch-over", "promotion", "undo"].contains(name) }
+}
+
+extension Directory {
+    /// The results of the drills that rehearse the loss of a place.
+    package var lossDrills: [DrillRecord] { drills.filter { !$0.isOfRecovery } }
+}

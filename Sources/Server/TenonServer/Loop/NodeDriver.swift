@@ -120,10 +120,10 @@ final class NodeDriver: @unchecked Sendable {
         guard haltReason == nil else { return }
         let now = clock.now
         noteTurn(now.since(requestedAt), effects)
-        if healthRounds.beginIfDue(now: now) {
+        if healthRounds.beginIfDue(now: now) || effects.hasNewRules {
             let moment = ClusterMoment(
                 time: node.clusterTime ?? ownTime, isAgreed: node.clusterTime != nil,
-                epoch: node.identity.epoch, node: node.id)
+                epoch: node.rank, node: node.id)
             monitoring.observer.pulse(unreadyReasons: node.unreadyReasons(now: now), at: moment) {
                 clock.now.since(began)
             }

@@ -118,7 +118,8 @@ extension Stretch {
         case .scan(let scan): .scan(self.scan(scan))
         case .cut(let cut): .cut(self.cut(cut))
         case .watch(let watch): .watch(self.watch(watch))
-        case .write, .describe, .status, .accessReport, .keys, .security, .transferLeadership,
+        case .write, .describe, .status, .accessReport, .activity, .keys, .security,
+            .transferLeadership,
             .contentDigest, .direct, .monitor, .backup,
             .injectFault, .clearFaults, .acceptClock, .compact:
             short

@@ -27,6 +27,9 @@ package struct BackupAgent {
     private var directoryVersion = Timestamp.zero
     /// The keyspaces whose changes need several lanes.
     private var busy: Set<KeyspaceID> = []
+    /// The cluster's part in its pair at the last round; nil without a partner.
+    private var pairing: Pairing?
+    private var idle = IdleTablets()
 
     /// Reads the target, and takes over the backup's record in the directory.
     package init(from source: any BackupSource, to target: any BackupTarget, _ settings: Settings)
@@ -163,13 +166,30 @@ package struct BackupAgent {
                 let report = try await runRound()
                 guard observe(.success(report)) else { return }
                 if report.isCut || settings.isOnce { pause = .zero }
+            } catch is StandbyUnchanged where !settings.isOnce {
+                _ = try? await source.send(.progress(record))
             } catch {
                 try Task.checkCancellation()
                 guard Self.mayPass(error), observe(.failure(error)) else { throw error }
                 pause = min(pause, .seconds(settings.isOnce ? 1 : 5))
             }
-            try await Task.sleep(until: begin + pause)
+            try await wait(until: begin + pause)
         }
+    }
+
+    /// The time between two looks at the role of a cluster with a partner.
+    private static let rolePause = Duration.milliseconds(200)
+
+    /// Waits for the next round. A new role ends the wait, because the partner waits for its round.
+    private func wait(until end: ContinuousClock.Instant) async throws {
+        while let pairing, .now + Self.rolePause < end {
+            try await Task.sleep(for: Self.rolePause)
+            guard let present = try? await source.describe(notBefore: .zero).pairing else {
+                continue
+            }
+            if (present.stamp, present.fencedAt) != (pairing.stamp, pairing.fencedAt) { return }
+        }
+        try await Task.sleep(until: end)
     }
 
     /// Whether a later attempt can succeed without a person.
@@ -200,6 +220,7 @@ package struct BackupAgent {
         try await target.write(name, bytes)
         isCatalogInDoubt = false
         catalog.append(manifest, named: name)
+        idle.end(manifest, in: round.directory)
         busy = round.busy(after: manifest.parts)
         var upkeepProblems = await publish(name) + escrow.problems
         var flaws = try await checkFiles()
@@ -347,7 +368,13 @@ package struct BackupAgent {
     private mutating func nextRound() async throws -> Round {
         let deadline = ContinuousClock.now + settings.every.duration
         var directory = try await source.describe(notBefore: directoryVersion)
+        try BackupAgent.require(
+            catalog.cluster ?? label?.cluster, in: target, is: directory.cluster)
         try BackupAgent.require(directory.epoch, isNotBefore: catalog)
+        pairing = directory.pairing.flatMap { $0.isPaired ? $0 : nil }
+        // A standby has whole rounds only at its marks (Rule B9).
+        let mark = directory.standby?.readAt
+        guard mark ?? .newest > catalog.newest ?? .zero else { throw StandbyUnchanged() }
         let listed = directory.keyspaces
         let ended = Set(directory.drops.filter(isCopied).map(\.keyspace))
             .union(listed.map(\.id).filter(directory.hasDestroyed))
@@ -355,22 +382,26 @@ package struct BackupAgent {
         // A keyspace whose first tablet is still being created has no data yet.
         let served = Set(directory.tablets.map(\.keyspace))
         directory.keyspaces.removeAll { !served.contains($0.id) }
-        let tablets = directory.tablets.filter { !$0.keyspace.isSystem }
+        let survey = try await IdleTablets.survey(directory, of: source)
+        let tablets = directory.tablets.filter { !$0.keyspace.isSystem && !survey.isSettled($0) }
         let versions = try await tablets.map(width: BackupAgent.questionsMax) { [source] in
             try await source.presentVersion(ifAnswering: $0)
         }
-        guard let through = versions.compactMap(\.self).max(), through > catalog.newest ?? .zero
+        guard let through = mark ?? (versions + [survey.present]).compactMap(\.self).max(),
+            through > catalog.newest ?? .zero
         else { throw TenonError(.unavailable, .notApplied, "no tablet names a new version") }
         let present = try await source.describe(notBefore: .zero)
-        guard present.keyspaces == listed else {
+        guard present.keyspaces == listed, (present.standby == nil) == (mark == nil) else {
             throw TenonError(
-                .unavailable, .notApplied, "a keyspace has changed at the start of the round")
+                .unavailable, .notApplied, "the cluster has changed at the start of the round")
         }
         try requireNoneDestroyed(in: directory)
         try await refreshKeys(for: present)
+        try await idle.begin(at: through, in: directory, after: survey, of: source)
         return Round(
             source: source, settings: settings, directory: directory,
-            silent: Set(zip(tablets, versions).filter { $1 == nil }.map(\.0.id)), through: through,
+            silent: Set(zip(tablets, versions).filter { $1 == nil }.map(\.0.id)), idle: idle,
+            through: through,
             files: RoundFiles(
                 of: through, run: record.run, fileBytes: settings.fileBytes, in: target),
             pace: Pace(bytesPerSecond: settings.bytesPerSecond), deadline: deadline, busy: busy,
@@ -395,7 +426,8 @@ package struct BackupAgent {
         guard rules != nil || !settings.copiesRules else { throw BackupError.noAuditor }
         let content = ClusterSettings(round.directory, rules: rules)
         let present = try await source.describe(notBefore: .zero)
-        guard present.epoch == round.directory.epoch else {
+        guard (present.cluster, present.epoch) == (round.directory.cluster, round.directory.epoch)
+        else {
             throw TenonError(.unavailable, .notApplied, "a recovery has interrupted the round")
         }
         let origins = Dictionary(grouping: present.custody.origins, by: \.keyspace)
@@ -413,6 +445,7 @@ package struct BackupAgent {
             keyspaces: keyspaces,
             settings: try await file(with: content.encoded(), in: round), parts: parts,
             destroyed: destroyed.isEmpty ? nil : destroyed.map { Stored(wrappedValue: $0) })
+        if pairing != nil { manifest.previous = catalog.names.last }
         if let keys = (target as? EncryptedTarget)?.keys {
             await manifest.nameKeys { keyspace, _ in keys.newest(of: keyspace)?.id }
         }
@@ -448,4 +481,9 @@ package struct BackupAgent {
             check.isBroken(catalog) ? .zero : max(record.completeThrough, complete)
         record.check = directory.logic.inForce >= .safeDefaults ? check.result : nil
     }
+}
+
+/// The end of a round that has nothing to copy.
+private struct StandbyUnchanged: Error, CustomStringConvertible {
+    var description: String { "the standby has no new state: see `tenon standby status`" }
 }

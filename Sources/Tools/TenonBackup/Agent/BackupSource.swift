@@ -11,6 +11,7 @@ package protocol BackupSource: Sendable {
     func accessRules() async throws(TenonError) -> AccessRules?
     func backupPage(_ request: BackupRequest, of keyspace: KeyspaceID) async throws(TenonError)
         -> BackupPage
+    func activity(of node: NodeID) async throws(TenonError) -> NodeActivity
     /// Changes the backup's record, and returns the version of the directory.
     func send(_ order: BackupOrder) async throws(TenonError) -> Timestamp
     /// Returns the keys for backups. Only a cluster with encryption knows this request.
@@ -59,12 +60,21 @@ extension BackupSource {
     func presentVersion(of keys: KeyInterval, in keyspace: KeyspaceID) async throws(TenonError)
         -> Timestamp
     {
-        var (keys, newest) = (keys, Timestamp.zero)
+        try await present(of: keys, in: keyspace, reaching: .zero).version
+    }
+
+    /// Returns this version, and the lowest rules floor of the tablets, after they have reached
+    /// `version`.
+    func present(of keys: KeyInterval, in keyspace: KeyspaceID, reaching version: Timestamp)
+        async throws(TenonError) -> (version: Timestamp, rulesFloor: Timestamp)
+    {
+        var (keys, newest, floor) = (keys, Timestamp.zero, Timestamp.newest)
         while true {
-            let request = BackupRequest(.present, of: keys, after: nil, through: .zero)
+            let request = BackupRequest(.present, of: keys, after: nil, through: version)
             let page = try await backupPage(request, of: keyspace)
             newest = max(newest, page.present)
-            guard let next = page.next else { return newest }
+            floor = min(floor, page.rulesFloor)
+            guard let next = page.next else { return (newest, floor) }
             keys.lower = next
         }
     }

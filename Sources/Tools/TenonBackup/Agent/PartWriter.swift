@@ -1,5 +1,6 @@
 import TenonClient
 import TenonCore
+import TenonWire
 
 /// Copies neighbouring ranges of keys into one part.
 struct PartWriter {
@@ -12,6 +13,8 @@ struct PartWriter {
     private var values: RunWriter
     private var notes: [BackupItem] = []
     private var notesBytes = 0
+    /// The version above which the present tablet's changes are read; nil for values.
+    private var after: Timestamp?
 
     /// Starts a part like `template` at a key.
     init(_ template: Part, at key: Bytes, in round: Round) {
@@ -24,11 +27,37 @@ struct PartWriter {
     /// The first key that is not copied yet; nil at the end of all keys.
     var end: Bytes? { part.keys.upper }
 
-    /// Copies the keys that follow ``end``. A part with values ends early at `deadline`.
+    /// Copies the keys of a tablet, which follow ``end``. A part with values ends early at `deadline`.
     ///
     /// After an error of the cluster, ``finish()`` still returns the part of the earlier calls.
-    mutating func copy(_ keys: KeyInterval, until deadline: ContinuousClock.Instant) async throws {
-        precondition(keys.lower == end, "keys from \(keys.lower) follow \(part.keys)")
+    mutating func copy(_ tablet: TabletDescriptor, until deadline: ContinuousClock.Instant)
+        async throws
+    {
+        precondition(tablet.lower == end, "keys from \(tablet.lower) follow \(part.keys)")
+        guard let last = part.after?.wrappedValue else {
+            return try await copy(tablet.keys, until: deadline)
+        }
+        if round.idle.passes(tablet, after: last) { return part.keys.upper = tablet.upper }
+        after = round.idle.start(of: tablet, after: last)
+        // A short retention may have ended the overlap. The question costs no page.
+        if after != last, try await !hasHistory(of: tablet.keys) { after = last }
+        try await copy(tablet.keys, until: deadline)
+    }
+
+    private func hasHistory(of keys: KeyInterval) async throws -> Bool {
+        let question = BackupRequest(.borders, of: keys, after: after, through: part.through)
+        do throws(TenonError) {
+            _ = try await round.source.backupPage(question, of: part.keyspace)
+            return true
+        } catch {
+            guard error.kind == .historyGone else { throw error }
+            return false
+        }
+    }
+
+    private mutating func copy(_ keys: KeyInterval, until deadline: ContinuousClock.Instant)
+        async throws
+    {
         var (done, total) = (KeyInterval(lower: keys.lower, upper: keys.lower), BackupDigest())
         while let start = done.upper, start != keys.upper {
             guard done.isEmpty || !part.isBase || .now < deadline else { break }
@@ -103,7 +132,7 @@ struct PartWriter {
 
     private func pages(_ subject: BackupRequest.Subject, of keys: KeyInterval) -> Pages {
         let request = BackupRequest(
-            subject, of: keys, after: part.after?.wrappedValue, through: part.through)
+            subject, of: keys, after: after, through: part.through)
         return Pages(round: round, keyspace: part.keyspace, request: request)
     }
 }

@@ -31,6 +31,7 @@ struct Round: Sendable {
     let directory: Directory
     /// The tablets that have not answered at the start of the round.
     let silent: Set<TabletID>
+    let idle: IdleTablets
     /// The version of the round.
     let through: Timestamp
     let files: RoundFiles
@@ -205,7 +206,7 @@ struct Round: Sendable {
                 writer = PartWriter(template, at: tablet.lower, in: self)
             }
             do {
-                try await writer?.copy(tablet.keys, until: end)
+                try await writer?.copy(tablet, until: end)
                 outcome.isCut = writer?.end != tablet.upper
             } catch let error as TenonError where error.kind == .historyGone {
                 outcome.lost.append((template.keyspace, tablet.keys))
@@ -232,7 +233,7 @@ struct Round: Sendable {
 
 extension Part {
     /// Creates a part with values, which has no keys and no files yet.
-    fileprivate init(of keyspace: KeyspaceID, through: Timestamp) {
+    init(of keyspace: KeyspaceID, through: Timestamp) {
         self.init(
             keyspace: keyspace, keys: .everything, after: nil, through: through,
             digest: BackupDigest(), values: [], notes: [])

@@ -60,7 +60,7 @@ package struct Catalog: Sendable {
     }
 
     /// The keyspaces that were destroyed. No restore brings them back, at any version (Rule B2).
-    var destroyed: Set<KeyspaceID> { Set((manifests.last?.destroyed ?? []).map(\.wrappedValue)) }
+    var destroyed: Set<KeyspaceID> { manifests.last?.destroyedKeyspaces ?? [] }
 
     /// A damaged or missing file that the agent has found, for people.
     package var knownDamage: String? { checkState?.damage?.text }

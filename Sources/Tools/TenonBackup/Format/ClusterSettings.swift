@@ -12,8 +12,10 @@ struct ClusterSettings: Hashable, Sendable {
     var keyspaces: [Keyspace]
     /// Nil if the agent lacked the right to read the rules.
     var rules: AccessRules?
-    /// The safeguards, with only the approvals to prune.
+    /// The safeguards, with only the approvals to prune, and those that a standby needs.
     var safeguards = Safeguards()
+    /// The cluster's part in its pair, without the key; nil if it has no partner.
+    var pairing: Pairing?
 
     init(_ directory: Directory, rules: AccessRules?) {
         let tablets = Dictionary(grouping: directory.tablets, by: \.keyspace)
@@ -22,13 +24,16 @@ struct ClusterSettings: Hashable, Sendable {
         }
         self.rules = rules
         safeguards = directory.safeguards
-        safeguards.approvals.removeAll { $0.action.kind != .prune }
+        let isPaired = directory.pairing?.isPaired == true
+        safeguards.approvals.removeAll { $0.action.kind != .prune && !(isPaired && $0.isStanding) }
+        pairing = isPaired ? directory.pairing : nil
+        pairing?.recipient = nil
     }
 }
 
 extension ClusterSettings: WireValue {
     /// Layout: count 4 · (keyspace · count 4 · borders)… · (flag 1, access rules) ·
-    /// safeguards, if any · their later part, if the rule has covers.
+    /// safeguards, if any · their later part, if the rule has covers · pairing, if any.
     func encode(to writer: inout ByteWriter) {
         writer.uint32(UInt32(keyspaces.count))
         for keyspace in keyspaces {
@@ -38,10 +43,11 @@ extension ClusterSettings: WireValue {
         }
         writer.flag(rules != nil)
         rules?.encode(to: &writer)
-        if !safeguards.isEmpty { safeguards.encode(to: &writer) }
-        if !safeguards.covers(of: keyspaces.map(\.record)).isEmpty {
+        if !safeguards.isEmpty || pairing != nil { safeguards.encode(to: &writer) }
+        if !safeguards.covers(of: keyspaces.map(\.record)).isEmpty || pairing != nil {
             safeguards.encodeLaterPart(to: &writer)
         }
+        pairing?.encode(to: &writer)
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -56,5 +62,6 @@ extension ClusterSettings: WireValue {
         rules = try reader.flag("rules") ? AccessRules(from: &reader) : nil
         if !reader.isAtEnd { safeguards = try Safeguards(from: &reader) }
         if !reader.isAtEnd { try safeguards.readLaterPart(from: &reader) }
+        if !reader.isAtEnd { pairing = try Pairing(from: &reader) }
     }
 }

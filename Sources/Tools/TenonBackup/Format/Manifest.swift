@@ -61,6 +61,11 @@ package struct Manifest: Codable, Hashable, Sendable {
     var destroyed: [Stored<KeyspaceID>]?
     /// Whether ``Keyspace/key`` is filled in; nil in plain backups, and from older agents.
     var namesKeys: Bool?
+    /// The name of the manifest before this one, which spares a follower the list of all; nil
+    /// unless the cluster has a partner.
+    var previous: String?
+
+    var destroyedKeyspaces: Set<KeyspaceID> { Set((destroyed ?? []).map(\.wrappedValue)) }
 
     /// The files of all parts.
     var dataFiles: [StoredFile] { parts.flatMap(\.files) }

@@ -27,7 +27,8 @@ struct KeyEscrow {
         _ keys: [KeyRecord], for directory: Directory, in target: any BackupTarget,
         of source: any BackupSource
     ) async throws {
-        let found = try await target.wrappedKeyNames()
+        let all = try await target.wrappedKeyNames()
+        let found = all.filter { !$0.isForPartner }
         // After a recovery, the cluster can have a former recovery key, which may be gone or exposed.
         let known = directory.custody.recipient
         let forgotten = found.filter { $0.generation > known?.generation ?? 0 }
@@ -43,11 +44,17 @@ struct KeyEscrow {
             recorded = place
         }
         problems = []
-        await remove(found.filter { directory.hasDestroyed($0.keyspace) }, from: target)
+        let partner = directory.pairing?.recipient
+        let ended = all.filter {
+            directory.hasDestroyed($0.keyspace)
+                || $0.isForPartner && $0.fingerprint != partner?.fingerprint
+        }
+        await remove(ended, from: target)
+        if let partner { try await wrap(keys, for: partner, besides: all, in: target) }
         let last = directory.encryption?.destructions.last?.generation
         place.clearedThrough = (problems.isEmpty ? last : recorded?.clearedThrough) ?? 0
         if let recipient {
-            try await wrap(keys, for: recipient, besides: found, in: target)
+            try await wrap(keys, for: recipient, besides: all, in: target)
             // A destruction may have cleared this place just before these files were written.
             let present = try await source.describe(notBefore: .zero)
             await remove(whole.filter { present.hasDestroyed($0.keyspace) }, from: target)
@@ -94,7 +101,7 @@ struct KeyEscrow {
     ) async throws {
         guard found.isEmpty || !isPlanted(.laterKeysNotWrapped) else { return }
         let listed = Set(found)
-        whole.formIntersection(listed)
+        whole = whole.filter { $0.fingerprint != recipient.fingerprint || listed.contains($0) }
         let due = keys.filter { !whole.contains(.init(of: $0, for: recipient)) }
         let checked = try await due.map(width: Catalog.readsMax) { key in
             let name = WrappedKeyFile.Name(of: key, for: recipient)

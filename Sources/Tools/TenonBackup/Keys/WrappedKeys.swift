@@ -30,6 +30,9 @@ struct WrappedKeyFile: SealedFile {
             (self.generation, fingerprint) = (generation, String(parts[3]))
         }
 
+        /// Whether the key of the cluster's pair opens the file, and no recovery key.
+        var isForPartner: Bool { generation == 0 }
+
         var path: String {
             "\(WrappedKeyFile.name)/\(keyspace)-\(key)-\(generation)-\(fingerprint)"
         }
@@ -72,7 +75,7 @@ extension BackupTarget {
         }
         guard keys.isEmpty else { return try await unlocked(with: keys, warn: warn) }
         let given = stored.recoveryKeys.map(\.recipient.fingerprint).joined(separator: ", ")
-        let wanted = names.max { $0.generation < $1.generation }
+        let wanted = names.filter { !$0.isForPartner }.max { $0.generation < $1.generation }
         let remedy =
             switch try await isEncrypted() {
             case nil: "it contains no backup, so check the location"
@@ -86,7 +89,9 @@ extension BackupTarget {
     /// Returns the backup's newest recovery key, if it is among the stored keys.
     package func newestRecipient(among stored: StoredKeys) async throws -> RecoveryRecipient? {
         guard !stored.recoveryKeys.isEmpty else { return nil }
-        let newest = try await wrappedKeyNames().max { $0.generation < $1.generation }
+        let newest = try await wrappedKeyNames().filter { !$0.isForPartner }.max {
+            $0.generation < $1.generation
+        }
         return stored.recoveryKeys.map(\.recipient).first { $0.fingerprint == newest?.fingerprint }
     }
 

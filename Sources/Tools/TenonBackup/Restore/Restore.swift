@@ -170,7 +170,9 @@ package struct Restore {
         guard let manifest = rounds.manifest(at: version), let newest = catalog.manifests.last,
             catalog.windows(of: name, without: omitted).contains(where: { $0.contains(version) })
         else { throw catalog.missing(version, of: name, without: omitted) }
-        for keyspace in try await manifest.readSettings(from: target).keyspaces
+        let settings = try await manifest.readSettings(from: target)
+        try requireWholeRound(settings.pairing, of: manifest)
+        for keyspace in settings.keyspaces
         where wanted.contains(where: { $0.id == keyspace.record.id }) {
             guard let plan = RestorePlan(keyspace.record.id, at: version, in: rounds) else {
                 throw catalog.missing(version, of: name, without: omitted)
@@ -186,6 +188,17 @@ package struct Restore {
         if name == nil, options.keepsRules {
             rules = try await newest.readSettings(from: target).rules
         }
+    }
+
+    /// Refuses a version at which a standby had only a part of a round (Rule B9).
+    private func requireWholeRound(_ pairing: Pairing?, of round: Manifest) throws {
+        guard let pairing, !version.isMark,
+            round.through.isMark || pairing.gaps.contains(where: { $0.contains(version) })
+        else { return }
+        throw BackupError(
+            .refused,
+            "the cluster was the standby at \(version.text), and had only a part of a round: give "
+                + "--at \(round.through), or restore from the backup of its partner")
     }
 
     /// Takes the newest safeguards of each keyspace, because a later hold also covers older data.

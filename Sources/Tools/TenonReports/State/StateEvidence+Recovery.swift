@@ -99,8 +99,8 @@ extension StateEvidence {
 
     var drills: Claim {
         var claim = Claim(id: "drills", title: "Drills")
-        claim.statement = "No drill is recorded on this cluster."
-        let records = directory.drills
+        claim.statement = "No drill of a loss is recorded on this cluster."
+        let records = directory.lossDrills
         guard !records.isEmpty else { return claim }
         var unreadable: [String] = []
         let topology = Topology(directory, problems: &unreadable)
@@ -133,7 +133,7 @@ extension StateEvidence {
 
     /// Names the passed drills of the largest places, and the places of that size without one.
     private func passedDrills(_ losses: [String: DrilledLoss], in topology: Topology) -> String {
-        let passed = directory.drills.filter(\.hasPassed)
+        let passed = directory.lossDrills.filter(\.hasPassed)
         guard let level = passed.map(\.level).max() else {
             return "No drill has passed its last run."
         }
@@ -158,7 +158,9 @@ extension StateEvidence {
             ? "No backup is complete." : "The newest backup is \(age(newest.wallTime)) old."
         claim.findings = directory.backups.compactMap { backup in
             guard backup.completeThrough > .zero else { return "\(backup.name) has no full copy." }
-            guard !backup.isLate(at: time) else { return "\(backup.name) is behind its schedule." }
+            guard !directory.isLate(backup, at: time) else {
+                return "\(backup.name) is behind its schedule."
+            }
             return backup.check == nil ? "\(backup.name) has reported no check of its files." : nil
         }
         claim.table = ReportTable(
@@ -217,7 +219,7 @@ extension StateEvidence {
     }
 
     /// Names the audit record of the result that the directory has stored at `moment`.
-    private func signature(of subject: String, key: String, at moment: WallTime) -> String {
+    func signature(of subject: String, key: String, at moment: WallTime) -> String {
         // An older event belongs to an earlier run.
         guard let result = try? audit.get().results[key],
             result.event.time.later(by: .seconds(5)) >= moment
@@ -227,11 +229,13 @@ extension StateEvidence {
             + (result.digests.first.map { ", with the report `\($0)`." } ?? ".")
     }
 
-    private func isOverdue(_ moment: WallTime) -> Bool {
+    /// Whether a drill or a comparison of this moment is too old.
+    func isOverdue(_ moment: WallTime) -> Bool {
         moment.later(by: .days(Self.overdueDays)) < time
     }
 
-    private func age(_ moment: WallTime) -> String {
+    /// Returns the time since a moment, such as `3 days`.
+    func age(_ moment: WallTime) -> String {
         let seconds = Int((time.milliseconds - min(time, moment).milliseconds) / 1_000)
         let units = [(86_400, "day"), (3_600, "hour"), (60, "minute")]
         let (length, name) = units.first { seconds >= 2 * $0.0 } ?? (1, "second")

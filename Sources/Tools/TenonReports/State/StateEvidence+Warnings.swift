@@ -25,6 +25,7 @@ extension StateEvidence {
         case .node(.duties): "duties"
         case .node(.auditLog): "audit"
         case .replicaDamaged: "verify"
+        case _ where kind.concernsPair: "standby"
         default: kind.severity == .warning ? "layout" : "survival"
         }
     }

@@ -35,10 +35,12 @@ package struct StateReport: Sendable {
     package init(_ evidence: StateEvidence) {
         (facts, time) = (evidence.facts, evidence.time)
         auditHead = try? evidence.audit.get().head.text
-        claims = evidence.addingFindings(to: [
-            evidence.layout, evidence.survival, evidence.drills, evidence.backups,
-            evidence.verification, evidence.encryption, evidence.duties, evidence.auditLog,
-        ])
+        let all: [Claim?] = [
+            evidence.layout, evidence.survival, evidence.drills, evidence.backups, evidence.standby,
+            evidence.recoveryDrills, evidence.verification, evidence.encryption, evidence.duties,
+            evidence.auditLog,
+        ]
+        claims = evidence.addingFindings(to: all.compactMap(\.self))
     }
 
     /// The report for scripts.

@@ -2,7 +2,6 @@ import ArgumentParser
 import TenonBackup
 import TenonClient
 import TenonKeys
-import TenonSecurity
 import TenonTerminal
 import TenonText
 import TenonWire
@@ -80,22 +79,8 @@ struct RestoreCommand: AsyncParsableCommand {
         options.omitsApprovals = withoutApprovals
         options.allowsOlderVersions = allowOlderVersions
         options.expiry = withoutTtls ? .removeLifetimes : skipExpired ? .skip : .refuse
-        options.credential = try credential()
+        options.credential = try connection.credential()
         return options
-    }
-
-    /// Returns the identity that the nodes see.
-    private func credential() throws -> Credential {
-        var credential = Credential.insecure
-        if let certificate = try connection.foundCertificates?.load().certificate,
-            let holder = certificate.holder
-        {
-            credential = Credential(
-                holder, serial: "\(certificate.serial)", issuedAt: certificate.issuedAt)
-        }
-        let token = connection.identity.token
-        if token != .empty { credential.token = token.revealed.sha256 }
-        return credential
     }
 
     func run() async throws {

@@ -1,4 +1,5 @@
 import ArgumentParser
+import TenonClient
 import TenonLocalCluster
 import TenonTerminal
 import TenonText
@@ -74,6 +75,7 @@ struct ClusterStart: AsyncParsableCommand {
               tenon cluster start --nodes 3 --base-port 7501 --tablets 4 --serve-option retention=1s
               tenon cluster start --nodes 9 --hosts 3 --tablets 90
               tenon cluster start --topology deploy/topologies/2-2-1.json
+              tenon cluster start --standby
             """)
 
     @OptionGroup var folder: ClusterFolder
@@ -100,6 +102,9 @@ struct ClusterStart: AsyncParsableCommand {
     @Option(help: "The number of tablets of a new cluster (default: 1).")
     var tablets: Int?
 
+    @Flag(help: "Also start a standby cluster in DIR/standby, with the agents and the followers.")
+    var standby = false
+
     @Flag(help: "Migrate data below cluster version 6, for good. Copy the folder first.")
     var migrate = false
 
@@ -119,7 +124,7 @@ struct ClusterStart: AsyncParsableCommand {
             let places = try topology.map { path throws(ClusterError) in
                 try TopologyFile.read(from: path) { Console.note("warning: \($0)") }
             }
-            let cluster = try await withInterruptCleanUp {
+            let (cluster, second) = try await withInterruptCleanUp {
                 try? LocalCluster.open(directory: folder.directory).kill()
             } body: {
                 var request = LocalCluster.Request(
@@ -127,9 +132,34 @@ struct ClusterStart: AsyncParsableCommand {
                     serveOptions: try options.arguments(), topology: places)
                 request.hosts = hosts
                 request.migrates = migrate
-                return try await LocalCluster.start(directory: folder.directory, as: request)
+                let cluster = try await LocalCluster.start(directory: folder.directory, as: request)
+                return (cluster, try await startStandby(of: cluster))
             }
-            try present(cluster)
+            try present(cluster, beside: second)
+        }
+    }
+
+    /// The distance from the ports of a cluster to those of its standby.
+    private static let standbyPortOffset = 20
+
+    /// Starts the standby that the cluster has or gets. It has three nodes, or as few as the cluster.
+    private func startStandby(of cluster: LocalCluster) async throws -> LocalCluster? {
+        let isNew = LocalPair(of: cluster) == nil
+        guard standby || !isNew else { return nil }
+        let port = try Endpoint(cluster.endpoints[0]).port + Self.standbyPortOffset
+        let request =
+            isNew
+            ? LocalCluster.Request(
+                nodes: min(3, cluster.layout.nodes.count), basePort: basePort == 0 ? nil : port,
+                host: host, serveOptions: cluster.layout.serveOptions)
+            : LocalCluster.Request(serveOptions: try options.arguments())
+        do {
+            let pair = try await LocalPair(startingBeside: cluster, as: request)
+            try await pair.serve()
+            return pair.second
+        } catch {
+            cluster.kill()
+            throw error
         }
     }
 
@@ -143,15 +173,21 @@ struct ClusterStart: AsyncParsableCommand {
 
     private static let defaultBasePort = 7501
 
-    private func present(_ cluster: LocalCluster) throws {
-        let urls = cluster.layout.nodes.compactMap(\.http).map { "http://" + $0 }
+    private func present(_ cluster: LocalCluster, beside second: LocalCluster?) throws {
+        let nodes = cluster.layout.nodes + (second?.layout.nodes ?? [])
+        let urls = nodes.compactMap(\.http).map { "http://" + $0 }
         let answer: JSONFields = [
             "directory": cluster.directory, "endpoints": cluster.endpoints, "urls": urls,
             "certs": cluster.certificates,
         ]
         let endpoints = cluster.endpoints.joined(separator: ",")
-        try output.show(answer, text: "\(cluster.layout.nodes.count) nodes serve at \(endpoints)")
-        output.say("export TENON_ENDPOINTS=\(endpoints)")
+        try output.show(
+            second.map { answer.adding(["standbyEndpoints": $0.endpoints]) } ?? answer,
+            text: "\(cluster.layout.nodes.count) nodes serve at \(endpoints)")
+        if let second {
+            output.say("the standby serves at \(second.endpoints.joined(separator: ","))")
+        }
+        output.say("export TENON_ENDPOINTS=\(nodes.map(\.address).joined(separator: ","))")
         if let certificates = cluster.certificates {
             output.say("export TENON_CERTS=\(Console.field(certificates.quotedForShell))")
         }

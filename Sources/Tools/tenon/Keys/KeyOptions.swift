@@ -103,13 +103,13 @@ extension PrivateFile {
     /// Names a new file for the result of a command that cannot be undone.
     ///
     /// - Throws: if the file exists, or if its folder takes no files.
-    init(new path: String) throws(InputError) {
+    init(new path: String, option: String = "--out") throws(InputError) {
         let url = URL(fileURLWithPath: path)
         let folder = url.deletingLastPathComponent().path
         self.init(url.lastPathComponent, in: folder)
-        guard !exists else { throw InputError("\(path) exists: give another --out") }
+        guard !exists else { throw InputError("\(path) exists: give another \(option)") }
         guard FileManager.default.isWritableFile(atPath: folder + "/.") else {
-            throw InputError("\(folder) is no writable folder: give another --out")
+            throw InputError("\(folder) is no writable folder: give another \(option)")
         }
     }
 }

@@ -139,10 +139,7 @@ struct RecoveryKeyOptions: ParsableArguments {
             if let present, !replace {
                 throw InputError("the cluster has recovery key \(present): add --replace")
             }
-            let verdict = try await change.connection.verdict(on: GuardedAction(.exportKey), client)
-            guard verdict.isAllowed else {
-                throw Exit.negative.reporting(verdict.text ?? "the nodes would refuse")
-            }
+            try await change.connection.requireApproval(of: GuardedAction(.exportKey), client)
         }
         if change.dryRun {
             try change.showIntention("let this recovery key open all later backups")

@@ -13,8 +13,9 @@ struct ApprovalCommand: AsyncParsableCommand {
         discussion: """
             One person approves, and another person acts. The rule covers `keyspace drop`, \
             `keyspace destroy`, `keyspace release`, `audit trim`, `key export`, `approval off`, \
-            `undo` and `recover`. Each of them has --dry-run. It also covers `keyspace alter --ack \
-            majority --force`. The agent of an encrypted backup needs two approvals.
+            `undo`, `recover`, and the start, the promotion and the end of a standby. Each of them \
+            has --dry-run. It also covers `keyspace alter --ack majority --force`. The agent of an \
+            encrypted backup needs two approvals.
 
             EXAMPLES
               tenon approval on alice bob carol

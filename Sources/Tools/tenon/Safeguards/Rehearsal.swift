@@ -5,6 +5,25 @@ import TenonText
 import TenonWire
 
 extension ConnectionOptions {
+    /// Returns the identity that the nodes see.
+    func credential() throws -> Credential {
+        var credential = Credential.insecure
+        if let own = try foundCertificates?.load() {
+            credential = Credential(
+                own.holder, serial: "\(own.certificate.serial)", issuedAt: own.certificate.issuedAt)
+        }
+        if identity.token != .empty { credential.token = identity.token.revealed.sha256 }
+        return credential
+    }
+
+    /// Throws ``Exit/negative`` if holds or the two-person rule forbid an action.
+    func requireApproval(of action: GuardedAction, _ client: TenonClient) async throws {
+        let verdict = try await verdict(on: action, client)
+        guard verdict.isAllowed else {
+            throw Exit.negative.reporting(verdict.text ?? "the nodes would refuse")
+        }
+    }
+
     /// Ends a dry run: prints whether holds and the two-person rule allow an action.
     ///
     /// - Throws: ``Exit/negative`` if one of them forbids the action.
@@ -18,11 +37,7 @@ extension ConnectionOptions {
     func verdict(on action: GuardedAction, _ client: TenonClient) async throws -> (
         isAllowed: Bool, text: String?
     ) {
-        var actor = Credential.insecure
-        if let own = try foundCertificates?.load(), identity.token == .empty {
-            actor = Credential(
-                own.holder, serial: "\(own.certificate.serial)", issuedAt: own.certificate.issuedAt)
-        }
+        let actor = try credential()
         do {
             let (all, keyspaces) = try await client.safeguards()
             let action = action.bound(to: keyspaces.first { $0.name == action.keyspace }?.id)

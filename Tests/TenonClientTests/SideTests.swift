@@ -1,0 +1,114 @@
+import TenonCore
+import TenonWire
+import Testing
+
+@testable import TenonClient
+@testable import TenonDispatch
+
+/// A client follows the higher term of a pair (Rules B8, B10). Cluster 9 has the endpoints 1 to 3,
+/// and its partner 7 has the endpoint 4.
+struct SideTests {
+    private static let partnerLink = 3
+
+    /// Welcomes the links that the client opens.
+    private static func open(_ stage: inout Stage, partnerTerm: UInt32) {
+        while let link = stage.opened.popLast() {
+            let incarnation = stage.dispatch.links[link].incarnation
+            stage.dispatch.connected(link, incarnation: incarnation, at: stage.now)
+            stage.act()
+            if link == partnerLink {
+                stage.welcome(link, cluster: 7, as: NodeID(1), term: partnerTerm, partner: 9)
+            } else {
+                stage.welcome(link, term: 1, partner: 7)
+            }
+        }
+    }
+
+    /// Returns a client that uses cluster 9.
+    private static func settled() throws -> Stage {
+        var stage = try Stage(nodes: 4)
+        stage.dispatch.fetchDirectory(at: stage.now)
+        stage.act()
+        open(&stage, partnerTerm: 0)
+        stage.pass(.milliseconds(150))
+        open(&stage, partnerTerm: 0)
+        let question = try #require(stage.sent.last)
+        try #require(question.link != partnerLink)
+        try stage.answer(question, .directory(Stage.directory()))
+        stage.sent = []
+        return stage
+    }
+
+    /// Refuses a write, and lets the promoted partner answer. Its tablet 2 is of another keyspace.
+    private static func changeSides(_ stage: inout Stage) throws -> RequestID {
+        stage.pass(.milliseconds(100))
+        let write = stage.put("a")
+        let refusal = Answer.refusal(Refusal(.notPrimary, "standby"))
+        try stage.answer(try #require(stage.sent.last), refusal)
+        var directory = Stage.directory(leaders: [1, 1])
+        directory.nodes = [.init(id: NodeID(1), name: "n1", address: "10.0.0.4:1", locality: "")]
+        directory.keyspaces.append(.init(id: KeyspaceID(2), name: "other"))
+        directory.tablets[0].id = TabletID(4)
+        directory.tablets.append(
+            TabletDescriptor(
+                id: TabletID(2), keyspace: KeyspaceID(2), generation: .first, lower: "", upper: nil,
+                leader: NodeID(1)))
+        for _ in 0..<4 {
+            open(&stage, partnerTerm: 2)
+            stage.pass(.milliseconds(40))
+            for question in stage.sent where question.link == partnerLink {
+                if question.request.body == .describe {
+                    try stage.answer(question, .directory(directory))
+                }
+            }
+        }
+        return write
+    }
+
+    private static func reachesPartner() throws -> Bool {
+        var stage = try settled()
+        let write = try changeSides(&stage)
+        return stage.sent.contains {
+            $0.id == write && $0.link == partnerLink && $0.request.header.tablet == TabletID(4)
+        }
+    }
+
+    @Test func `a refused write goes to the promoted partner, by its directory`() throws {
+        #expect(try Self.reachesPartner())
+    }
+
+    @Test func `a write without an answer ends as unknown, and never reaches the partner`() throws {
+        var stage = try Self.settled()
+        let silent = stage.put("z")
+        _ = try Self.changeSides(&stage)
+        #expect(stage.error(of: silent)?.outcome == .unknown)
+        #expect(!stage.sent.contains { $0.id == silent && $0.link == Self.partnerLink })
+    }
+
+    @Test func `the number of an old tablet leads to no other keyspace`() throws {
+        var stage = try Self.settled()
+        _ = try Self.changeSides(&stage)
+        let old = stage.submit(
+            .write(.deleteRange(from: "", to: "m")), .part(TabletID(2), .first, of: "default"))
+        #expect(stage.error(of: old)?.kind == .moved)
+    }
+
+    @Test func `a client that knows only a standby fails at once`() throws {
+        var stage = try Stage()
+        try stage.settle()
+        let write = stage.put("a")
+        try stage.openAll()
+        try stage.answer(try #require(stage.sent.last), .refusal(Refusal(.notPrimary, "use b")))
+        #expect(stage.error(of: write)?.message == "use b")
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `a client that keeps the lower term is found`() async {
+            await #expect(processExitsWith: .success) {
+                unsafe plantedFault = .lowerTermKept
+                let isFollowing = try SideTests.reachesPartner()
+                precondition(!isFollowing, "the fault has no effect")
+            }
+        }
+    #endif
+}
