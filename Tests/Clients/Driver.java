@@ -55,7 +55,8 @@ final class Driver {
       var tls = connect.has("ca") ? Tenon.tls(Path.of(connect.text("ca")), certificate, key) : null;
       try (var tenon = new Tenon(strings(connect, "endpoints"), connect.text("token"), tls)) {
         client = tenon;
-        Keyspace keys = tenon.keyspace("default").withTimeout(duration(connect, "timeoutMs"));
+        String name = connect.has("keyspace") ? connect.text("keyspace") : "default";
+        Keyspace keys = tenon.keyspace(name).withTimeout(duration(connect, "timeoutMs"));
         connect = serve("open", command -> run(keys, command));
       }
     }

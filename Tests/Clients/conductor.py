@@ -49,7 +49,7 @@ class Scenario:
 def scenarios() -> list[Scenario]:
     found = []
     for line in map(str.strip, (HERE / "scenarios.txt").read_text("utf-8").splitlines()):
-        if title := re.fullmatch(r"== (.*?)(?: \[(reliable|lossy|silent|recovered|staged)\])?", line):
+        if title := re.fullmatch(r"== (.*?)(?: \[(reliable|lossy|silent|recovered|paired|staged)\])?", line):
             found.append(Scenario(title[1], [title[2]] if title[2] else ["reliable", "lossy"], []))
         elif line and not line.startswith("#"):
             found[-1].lines.append(line)

@@ -310,7 +310,8 @@ def session(connect):
     settings = {name: connect.get(name) for name in ("token", "ca", "certificate")}
     new_client = bridge.connect if USES_ASYNCIO else tenon.Client
     with new_client(connect["endpoints"], timeout=connect["timeoutMs"] / 1000, **settings) as client:
-        return serve("open", lambda command: run(client.keyspace("default"), command))
+        name = connect.get("keyspace", "default")
+        return serve("open", lambda command: run(client.keyspace(name), command))
 
 
 if __name__ == "__main__":

@@ -53,7 +53,7 @@ class Addresses(OneNodeTest):
             name("127.0.0.2", "127.0.0.3")
             self.proxy(host="127.0.0.2", port=port)
             survivor = self.proxy(host="127.0.0.3", port=port)
-            survivor.epoch_fate = lambda _: reply(200, '{"ok":true}', f"Tenon-Epoch: {1 << 32}\r\n")
+            survivor.epoch_fate = lambda _: reply(200, '{"ok":true}', f"Tenon-Epoch: {1 << 31}\r\n")
             driver.connect(self.cluster, endpoints=[f"http://{NAME}:{port}"], timeoutMs=300)
             eventually(lambda: "ended" in str(driver.ask("get", key="absent")), what="the client knows the newer epoch")
 

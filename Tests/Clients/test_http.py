@@ -148,7 +148,7 @@ class HTTP(DriverTest, LibraryTest):
                 survivor = self.proxy()
                 driver.connect(self.cluster, endpoints=[self.cluster.origins["n1"], survivor.url])
                 eventually(lambda driver=driver: driver.ask("watch", prefix="quiet/", timeoutMs=1000) == "open")
-                survivor.epoch_fate = lambda _: reply(200, '{"ok":true}', f"Tenon-Epoch: {1 << 32}\r\n")
+                survivor.epoch_fate = lambda _: reply(200, '{"ok":true}', f"Tenon-Epoch: {1 << 31}\r\n")
                 self.assert_fails(driver.ask("next"), "unavailable")
                 self.assertEqual(driver.ask("put", key="ended", value="1", timeoutMs=500)["error"], "unavailable")
                 self.assertEqual(self.ask("GET", "/v1/kv/default/ended").status, 404)

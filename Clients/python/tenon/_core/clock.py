@@ -5,6 +5,7 @@ which leaves the outcome unknown. So the estimate goes back only if it is ahead 
 """
 
 import email.utils
+import math
 import os
 import time
 from typing import NamedTuple
@@ -38,6 +39,9 @@ class ClusterClock:
     def __init__(self) -> None:
         self.is_set = False
         """Whether an answer has had the chance to correct the clock of this machine."""
+        self.has_made_key = False
+        """Whether the client has begun a write."""
+        self._first_key_time = 0.0
         # Older nodes send only Date, which a proxy can replace.
         self._needs_date = True
         self._set(time.time())
@@ -50,9 +54,21 @@ class ClusterClock:
 
     def new_key(self) -> Key:
         """Returns a UUID of version 7. Source: RFC 9562, section 5.7."""
+        self.has_made_key = True
         now = self.now()
         bits = int(now * 1000) << 80 | _UUID_MARKS | int.from_bytes(os.urandom(10)) & _UUID_RANDOM
         return Key(bits.to_bytes(16), now)
+
+    def begin_term(self, agreed: float) -> None:
+        """Takes the first time that a promoted cluster shows. It refuses keys from before its promotion (Rule B10)."""
+        if agreed > self.now():
+            self._set(agreed)
+        # The promotion can lie in the omitted fraction of the second.
+        self._first_key_time = math.floor(agreed) + 1
+
+    def seconds_until_keys(self) -> float:
+        """Returns the wait after which a new key is younger than the last promotion; not positive for none."""
+        return self._first_key_time - self.now()
 
     def note(self, status: int, agreed: float, date: str, asked_at: float) -> None:
         """Takes the times of an answer. `asked_at` is the estimate before its request, because answers can be late."""

@@ -1,6 +1,7 @@
 """Finds the newest epoch among the nodes (Rule C14).
 
 Nodes that a recovery has given up can still serve together, and their writes are lost.
+The upper half of an epoch is the term of a pair, so a standby has an older epoch than its primary (Rule B8).
 """
 
 import math
@@ -21,6 +22,11 @@ _INTERVAL_SECONDS_MIN = 0.5
 # The wait for the first answer, and from then on for the other answers.
 _FIRST_WAIT_SECONDS = 3.0
 _FURTHER_WAIT_SECONDS = 0.6
+
+
+def term_of(epoch: int) -> int:
+    """Returns a number that rises with each promotion. The start of a pair turns term 0 into 1, and is no promotion."""
+    return max(epoch >> 32, 1)
 
 
 class _RollCall:
@@ -90,13 +96,18 @@ class Epochs:
         self._asked_at = -math.inf
         self._awaited: _RollCall | None = None
 
+    @property
+    def term(self) -> int:
+        """The term of the newest epoch."""
+        return term_of(self.newest)
+
     def note(self, epoch: int) -> None:
         """Takes the epoch of an answer."""
         with self._mutex:
             self.newest = max(self.newest, epoch)
 
     def has_ended(self, epoch: int) -> bool:
-        """Whether a recovery has ended the epoch of an answer."""
+        """Whether a recovery or a promotion has ended the epoch of an answer."""
         return 0 < epoch < self.newest
 
     def doubt(self) -> None:
@@ -104,6 +115,13 @@ class Epochs:
         with self._mutex:
             if time.monotonic() - self._asked_at > _INTERVAL_SECONDS_MIN:
                 self._asked_at = -math.inf
+
+    def hurry(self) -> None:
+        """Lets the next attempt start a roll call without a wait, because no call would find a promoted standby."""
+        if any(node.is_behind(self.newest) for node in self._nodes.all):
+            with self._mutex:
+                if (now := time.monotonic()) - self._asked_at > _INTERVAL_SECONDS_MIN:
+                    self._asked_at = min(self._asked_at, now - _INTERVAL_SECONDS)
 
     def needs_refresh(self, now: float) -> bool:
         """Whether `refresh` can have anything to do."""

@@ -10,9 +10,10 @@ HINTS_MAX = 4096
 
 
 class Leaders:
-    """The number of the node that leads each known range of keys."""
+    """The number of the node that leads each known range of keys, in one epoch."""
 
-    def __init__(self) -> None:
+    def __init__(self, epoch: int = 0) -> None:
+        self.epoch = epoch
         self._mutex = threading.RLock()
         # The first keys and the hints of each keyspace, in order. A change replaces both, so a reader needs no mutex.
         self._keyspaces: dict[str, tuple[list[bytes], list[Hint]]] = {}

@@ -169,6 +169,8 @@ class Failure(Exception):
     key_lead: float | None = None
     """The seconds by which the key was ahead, if the node has refused it for this reason."""
     is_silence: bool = False
+    term: int = 0
+    """The term of the answer, if it has a status."""
 
 
 class Link(Protocol):

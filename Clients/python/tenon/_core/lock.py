@@ -4,10 +4,11 @@ import math
 import os
 import time
 
-from .._errors import Conflict, Denied, LockLost, Outcome, TenonError
+from .._errors import Conflict, Denied, LockLost, Outcome, TenonError, Unavailable
 from .._values import Data, described, milliseconds, to_bytes
 from .attempts import Reply
 from .calls import Calls
+from .epochs import term_of
 from .link import Request, Route
 
 # A silent node is noticed only after the wait of its request.
@@ -95,10 +96,16 @@ async def acquire(calls: Calls, key: Data, lease: float, wait: float | None) -> 
         step = min(max(end - time.monotonic(), 0), _WAIT_SECONDS_MAX)
         fields = {"leaseMs": milliseconds(lease), "waitMs": milliseconds(step)}
         request = Request(Route.ACQUIRE, calls.keyspace, fields, lock, is_write=True, wait=step)
+        sender = calls.sender.here()
+        term = term_of(sender.epoch)
         try:
-            reply = await calls.sender.here().send(request, calls.end() + step)
+            reply = await sender.send(request, calls.end() + step)
             return Holding(calls, lock, lease, reply)
         except (Conflict, LockLost):
             # A lock that a lost request takes has no holder who works, and expires.
             if time.monotonic() >= end:
                 raise Conflict("another process holds the lock") from None
+        except Unavailable:
+            # A promotion ends a request that is in doubt, and the wait continues at the new primary.
+            if term_of(sender.epoch) == term or time.monotonic() >= end:
+                raise

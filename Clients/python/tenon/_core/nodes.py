@@ -29,6 +29,12 @@ class Node:
     """The time at which such a question has last got no answer."""
     failed_at: float = -math.inf
     """The time of the last failed attempt."""
+    epoch: int = 0
+    """The epoch that the node has last named, or 0."""
+
+    def is_behind(self, epoch: int) -> bool:
+        """Whether the node is known to have an older epoch, as the nodes of a standby have."""
+        return 0 < self.epoch < epoch
 
     def __str__(self) -> str:
         return self.endpoint.described(self.address)
@@ -61,12 +67,23 @@ class Nodes:
             self.all = [self._node(endpoint, endpoint.address) for endpoint in endpoints]
         self.current = self.all[0]
 
-    def numbered(self, number: int, now: float) -> Node:
+    def serving(self, epoch: int) -> Node:
+        """Returns the current node. Passes the nodes that are behind `epoch`, unless all are."""
+        if self.current.is_behind(epoch):
+            with self._mutex:
+                place = self.all.index(self.current)
+                in_turn = self.all[place:] + self.all[:place]
+                self.current = next((node for node in in_turn if not node.is_behind(epoch)), self.current)
+        return self.current
+
+    def numbered(self, number: int, epoch: int, now: float) -> Node:
         """Returns the node that a hint names, if it is known and is not failing, or else the current node."""
         for node in self.all:
-            if node.link and node.link.number == number and now - node.failed_at > _AVOIDING_SECONDS:
+            # Both clusters of a pair have a node with this number.
+            is_named = node.link and node.link.number == number and not node.is_behind(epoch)
+            if is_named and now - node.failed_at > _AVOIDING_SECONDS:
                 return node
-        return self.current
+        return self.serving(epoch)
 
     def leave(self, node: Node) -> None:
         """Turns to the next node, unless another caller has already left `node`."""

@@ -104,9 +104,14 @@ class Leases:
         self._queue = queue
         self._lease = lease
         self._cursor: Json = {}
+        self._cursor_epoch = 0
 
     async def claim(self, limit: int, may_block: bool, is_wanted: Callable[[], bool]) -> list[Json]:
         """Returns the fields of up to `limit` jobs."""
+        # A promotion or a recovery can lose claims, whose messages then wait before the cursor.
+        if (epoch := self._calls.sender.here().epoch) != self._cursor_epoch:
+            self._cursor = {}
+            self._cursor_epoch = epoch
         rules = {"leaseMs": milliseconds(self._lease), "attemptsMax": self._queue.attempts_max}
         request = self._request("claim", {"limit": limit, "block": may_block} | rules | self._cursor)
         request.wait = _BLOCK_SECONDS if may_block else 0

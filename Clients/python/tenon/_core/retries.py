@@ -4,20 +4,23 @@ import random
 from http import HTTPStatus
 from typing import NamedTuple
 
-from .._errors import Denied, MalformedValue, Outcome, TenonError, Unavailable
+from .._errors import Denied, MalformedValue, Outcome, SessionExpired, TenonError, Unavailable
 from .clock import Key
 from .link import Failure
 
 PATIENCE_SECONDS = 1.5
 """The silence after which the first attempt gives up on a node. Each slow attempt raises it."""
+PAUSE_SECONDS_MAX = 0.1
+"""The longest pause between attempts, unless a node asks for more."""
 _PATIENCE_GROWTH = 1.5
-_PAUSE_SECONDS_MAX = 0.1
 _PASSING_STATUSES = 429, 503, 504
+# A promotion stops the writes for a longer time, so a quicker attempt has met only one term.
+_PROMOTION_SECONDS_MIN = 1.0
 
 
 def pause_after(failures: int) -> float:
     """Returns a random pause in seconds, which grows with the number of failures."""
-    return random.uniform(0.5, 1) * min(0.001 * (1 << min(failures, 10)), _PAUSE_SECONDS_MAX)
+    return random.uniform(0.5, 1) * min(0.001 * (1 << min(failures, 10)), PAUSE_SECONDS_MAX)
 
 
 class Retry(NamedTuple):
@@ -42,6 +45,17 @@ class Retries:
         self._may_renew_key = True
         self._failures = 0
         self._refusals = 0
+        self._term = 0
+
+    def enter(self, term: int) -> None:
+        """Takes the term for the next attempt of a write. Raises if the former primary may have run it (Rule B10)."""
+        if term == self._term:
+            return
+        if self._is_in_doubt:
+            raise Unavailable("the primary has changed before the write was answered: read its keys", Outcome.UNKNOWN)
+        self._term = term
+        self.key = None
+        self._may_renew_key = True
 
     def after(self, failure: Failure, seconds: float, node_count: int) -> Retry | None:
         """Takes an attempt that has failed after `seconds`. Returns None if the call ends."""
@@ -54,6 +68,9 @@ class Retries:
             # This is also the outcome of all earlier attempts.
             self._is_in_doubt = failure.error.outcome is Outcome.UNKNOWN
             return None
+        is_first_contact = failure.term > self._term and seconds < _PROMOTION_SECONDS_MIN
+        if self.key and is_first_contact and isinstance(failure.error, SessionExpired):
+            return Retry(pause=0)  # A promoted cluster has refused the time of the key, so this attempt has not run.
         self._is_in_doubt |= self._is_write and failure.error.outcome is Outcome.UNKNOWN
         self._refusals += status is None and isinstance(failure.error, Denied)
         pause = failure.pause

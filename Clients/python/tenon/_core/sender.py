@@ -14,7 +14,7 @@ from .leaders import Leaders
 from .lifetime import Lifetime
 from .link import Endpoint, Failure, Hint, Request, Route
 from .nodes import NewLink, Node, Nodes
-from .retries import PATIENCE_SECONDS, Retries
+from .retries import PATIENCE_SECONDS, PAUSE_SECONDS_MAX, Retries
 from .runtime import Runtime
 from .turns import Turns
 
@@ -45,6 +45,11 @@ class Sender:
         self._attempts = Attempts(self._clock, self._epochs)
         self._turns = Turns(self.lifetime)
         self._leaders = Leaders()
+
+    @property
+    def epoch(self) -> int:
+        """The newest epoch that any answer has named, or 0."""
+        return self._epochs.newest
 
     def here(self) -> "Sender":
         """Returns the sender of the calling process.
@@ -79,7 +84,7 @@ class Sender:
         self._nodes.leave(node)
 
     async def is_outdated(self, stream: Reply) -> bool:
-        """Whether a recovery has ended the epoch of an open stream."""
+        """Whether a recovery or a promotion has ended the epoch of an open stream."""
         await self._epochs.refresh(self._ask_epoch, time.monotonic() + PATIENCE_SECONDS)
         return self._epochs.has_ended(stream.answer.epoch)
 
@@ -106,9 +111,7 @@ class Sender:
                 start = time.monotonic()
                 if not has_turn or self.lifetime.is_over or start >= deadline:
                     break
-                hint = self._leaders.of(request.keyspace, request.key) if request.key else None
-                is_first = retries.error is None
-                node = self._nodes.numbered(hint.leader, start) if hint and is_first else self._nodes.current
+                node, hint = self._choose(request, retries, start)
                 try:
                     reply = await self._attempt(node, request, retries, start, deadline)
                 except Failure as failure:
@@ -128,6 +131,15 @@ class Sender:
             self._turns.give_back(retries)
             raise
 
+    def _choose(self, request: Request, retries: Retries, now: float) -> tuple[Node, Hint | None]:
+        """Returns the node for the next attempt, and the known hint for its key."""
+        if (epoch := self._epochs.newest) != self._leaders.epoch:
+            self._leaders = Leaders(epoch)
+        hint = self._leaders.of(request.keyspace, request.key) if request.key else None
+        if hint and retries.error is None:
+            return self._nodes.numbered(hint.leader, epoch, now), hint
+        return self._nodes.serving(epoch), hint
+
     async def _prepare_retry(
         self, node: Node, failure: Failure, retries: Retries, start: float, deadline: float
     ) -> bool:
@@ -141,7 +153,10 @@ class Sender:
             self.leave(node)
         if retry.doubts_epoch:
             self._epochs.doubt()
-        if now + retry.pause >= deadline:
+        else:
+            self._epochs.hurry()
+        # An attempt without time would only hide the last error, and could leave a write in doubt.
+        if now + retry.pause + min(retry.pause, PAUSE_SECONDS_MAX) >= deadline:
             return False
         await self.lifetime.alarm().sleep(retry.pause)
         return True
@@ -163,7 +178,11 @@ class Sender:
             return None
         if request.is_write:
             await self._attempts.prepare_write(node, patience)
+            retries.enter(self._epochs.term)
             if retries.key is None and not request.is_repeatable:
+                if (wait := self._clock.seconds_until_keys()) > 0:
+                    await self.lifetime.alarm().sleep(min(wait, patience))
+                    return None
                 retries.key = self._clock.new_key()
                 if request.set_time:
                     request.set_time(retries.key.time)

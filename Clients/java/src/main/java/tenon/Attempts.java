@@ -66,6 +66,8 @@ final class Attempts {
     final TenonException error;
     /** 0 unless a node of the newest epoch has answered. */
     int status;
+    /** The term of the answer, if it has a status. */
+    long term;
     long pause;
     /** The time by which the key was ahead, if the node has refused it for this reason; otherwise null. */
     Long keyLead;
@@ -124,8 +126,8 @@ final class Attempts {
       if (links.usable(node) == null) node.closeIdle();
       throw Failure.of(node + " has not answered", cause, call.wasSent);
     }
-    long epoch = epochs.note(answer.epoch());
     var times = new Times(answer.time(), "");
+    long epoch = epochs.note(node, answer.epoch(), times);
     if (!epochs.hasEnded(epoch)) clock.note(answer.status(), times, askedAt);
     Json json = answer.json().ifTenons();
     long sentAt = call.startedAt;
@@ -141,13 +143,13 @@ final class Attempts {
       throw new Failure(Kind.UNAVAILABLE.error(message).inDoubt(true));
     }
     if (reply.stream == null && epochs.hasEnded(reply.epoch)) {
-      String message = "a recovery has ended the epoch of " + node + ": remove it from the endpoints";
-      throw new Failure(Kind.UNAVAILABLE.error(message).inDoubt(!"notApplied".equals(json.text("outcome"))));
+      throw new Failure(ended(reply).inDoubt(!"notApplied".equals(json.text("outcome"))));
     }
     if (reply.stream != null || json.is("ok")) return reply;
     var failure = new Failure(TenonException.of(json, request.operation == null ? null : request.operation.json()));
     failure.hint = reply.hint;
     failure.status = reply.status;
+    failure.term = Epochs.termOf(reply.epoch);
     failure.pause = json.number("retryAfterMs");
     if (key != null && ClusterClock.refusesKeyAsAhead(json)) {
       clock.setBack(reply.times);
@@ -156,18 +158,32 @@ final class Attempts {
     throw failure;
   }
 
+  private TenonException ended(Reply reply) {
+    return Kind.UNAVAILABLE.error(reply.epoch >> 32 < epochs.newest() >> 32
+        ? "the cluster of " + reply.node + " is not the primary: see `tenon standby status`"
+        : "a recovery has ended the epoch of " + reply.node + ": remove it from the endpoints");
+  }
+
+  /** Whether a write needs no {@link #prepareWrite}. */
+  boolean isPrepared(Node node, FrameLink link) {
+    boolean isAccepted = link != null || !node.endpoint.hasTls || node.hasIdle(http.sockets(node));
+    return clock.isSet() && node.epoch == epochs.newest() && isAccepted;
+  }
+
   /**
    * Sends a request without an effect, if a write would otherwise risk a needless doubt.
    *
    * <p>The first key needs the cluster's time. And in TLS 1.3, only an answer shows that the node has accepted the
-   * certificate: its alert can get lost when it closes the connection.
+   * certificate: its alert can get lost when it closes the connection. A node that has not named the newest epoch may
+   * be a promoted standby, which must get no old write (Rule B10).
    */
   void prepareWrite(Node node, FrameLink link, long patience) throws Failure {
-    if (clock.isSet() && (link != null || !node.endpoint.hasTls || node.hasIdle(http.sockets(node)))) return;
+    if (isPrepared(node, link)) return;
     try {
       Reply reply = http.exchange(node, HEALTH, null, patience);
       // A proxy need not pass this path on, so its own answer counts.
       if (reply.status == 503 && reply.json.has("outcome")) throw new Failure(TenonException.of(reply.json, null));
+      if (epochs.hasEnded(reply.epoch)) throw new Failure(ended(reply));
     } catch (Failure failure) {
       failure.error.inDoubt(false);
       throw failure;

@@ -31,7 +31,8 @@ final class ClusterClock {
   private volatile Offsets offsets;
   /** Older nodes send only Date, which a proxy can replace. */
   private volatile boolean needsDate = true;
-  private volatile boolean isSet;
+  private volatile boolean isSet, hasMadeKey;
+  private volatile long firstKeyTime;
 
   ClusterClock() { set(System.currentTimeMillis()); }
 
@@ -54,9 +55,22 @@ final class ClusterClock {
 
   /** Returns a UUID of version 7. Source: RFC 9562, section 5.7. */
   UUID newKey() {
+    if (!hasMadeKey) hasMadeKey = true;
     UUID random = UUID.randomUUID();
     return new UUID(now() << 16 | 0x7000 | random.getMostSignificantBits() & 0xFFF, random.getLeastSignificantBits());
   }
+
+  /** Whether the client has begun a write. */
+  boolean hasMadeKey() { return hasMadeKey; }
+
+  /** Takes the first time that a promoted cluster shows. It refuses keys from before its promotion (Rule B10). */
+  void beginTerm(long agreed) {
+    if (agreed > now()) set(agreed);
+    firstKeyTime = agreed / 1_000 * 1_000 + 1_000; // The promotion can lie in the omitted fraction of the second.
+  }
+
+  /** Returns the wait after which a new key is younger than the last promotion; not positive for none. */
+  long timeUntilKeys() { return firstKeyTime - now(); }
 
   /** Takes the times of an answer. {@code askedAt} is the estimate before its request, because answers can be late. */
   void note(int status, Times times, long askedAt) {

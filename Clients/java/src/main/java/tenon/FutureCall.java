@@ -40,7 +40,8 @@ final class FutureCall<T> extends CompletableFuture<T> {
     Node node = delivery.nextNode();
     FrameLink link = transport.links.usable(node);
     boolean isReady = link != null && call.request().fitsIntoFrame() && !transport.lifetime.isOver()
-        && delivery.limit() > 0 && transport.clock.isSet() && transport.epochs.isSettled();
+        && delivery.limit() > 0 && transport.clock.isSet() && transport.epochs.isSettled()
+        && delivery.canStart(node, link);
     if (!isReady || !transport.workers.stages.reserve()) {
       return onThread(transport, delivery, () -> call.result().apply(delivery.run(() -> true)));
     }

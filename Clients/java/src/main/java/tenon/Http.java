@@ -38,8 +38,8 @@ final class Http {
     try {
       long sentAt = Transport.now(), askedAt = clock.now();
       int status = connection.exchange(head, body, (int) request.silence(patience, body.length));
-      long epoch = epochs.note(connection.header("tenon-epoch"));
       var times = new Times(connection.header("tenon-time"), connection.header("date"));
+      long epoch = epochs.note(node, connection.header("tenon-epoch"), times);
       if (!epochs.hasEnded(epoch)) clock.note(status, times, askedAt);
       if (connection.header("content-type").startsWith("text/event-stream")) {
         return new Reply(node, sentAt, status, epoch, times, new Json(), connection, null, null);

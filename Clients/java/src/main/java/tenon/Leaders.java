@@ -14,6 +14,16 @@ final class Leaders {
   private final Map<String, NavigableMap<Bytes, Hint>> keyspaces = new ConcurrentHashMap<>();
   private final Mutex mutex = new Mutex();
   private int count;
+  private volatile long epoch;
+
+  /** Forgets the hints of older epochs. */
+  void enter(long newest) {
+    if (newest <= epoch) return;
+    mutex.run(() -> {
+      clear();
+      epoch = newest;
+    });
+  }
 
   /** Returns the newest hint for a key; null for none. */
   Hint find(String keyspace, Bytes key) {
@@ -29,15 +39,17 @@ final class Leaders {
 
   /** Replaces the hints that begin within the tablet, because tablets merge. */
   private void add(String keyspace, Hint hint) {
-    if (count >= HINTS_MAX) {
-      keyspaces.clear();
-      count = 0;
-    }
+    if (count >= HINTS_MAX) clear();
     NavigableMap<Bytes, Hint> hints = keyspaces.computeIfAbsent(keyspace, absent -> new ConcurrentSkipListMap<>());
     Range keys = hint.keys();
     Map<Bytes, Hint> covered = keys.to() == null ? hints.tailMap(keys.from()) : hints.subMap(keys.from(), keys.to());
     count += 1 - covered.size();
     covered.clear();
     hints.put(keys.from(), hint);
+  }
+
+  private void clear() {
+    keyspaces.clear();
+    count = 0;
   }
 }

@@ -65,7 +65,7 @@ final class Links {
   private FrameLink adoptLink(Node node, Connection connection, long askedAt) throws IOException {
     if (!Cancellation.takeBack()) throw new IOException("the call was cancelled");
     var times = new Times(connection.header("tenon-time"), "");
-    boolean hasEnded = epochs.hasEnded(epochs.note(connection.header("tenon-epoch")));
+    boolean hasEnded = epochs.hasEnded(epochs.note(node, connection.header("tenon-epoch"), times));
     if (!hasEnded && times.agreed() != 0) clock.note(Connection.UPGRADED, times, askedAt);
     String number = connection.header("tenon-node");
     connection.limitReads(FrameLink.CHECK_INTERVAL);

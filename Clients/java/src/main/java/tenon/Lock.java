@@ -38,13 +38,17 @@ public final class Lock implements AutoCloseable {
     for (Duration left = wait; ; ) {
       long slice = left.getSeconds() > 0 ? WAIT_MILLIS_MAX : Math.max(left.toMillis(), 0);
       var request = new Request("POST", target(calls, key, "leaseMs=" + lease + "&waitMs=" + slice), true, slice);
+      long term = calls.transport().epochs.term();
       try {
         return new Lock(calls, key, lease, calls.transport().send(request, calls.end() + slice));
       } catch (TenonException error) {
+        left = wait.minusMillis(Transport.now() - start);
+        boolean isOver = left.isNegative() || left.isZero();
+        // A promotion ends a request that is in doubt, and the wait continues at the new primary.
+        if (error.kind() == Kind.UNAVAILABLE && calls.transport().epochs.term() != term && !isOver) continue;
         // A lock that a lost request takes has no holder who works, and expires.
         if (error.kind() != Kind.CONFLICT && error.kind() != Kind.LOCK_LOST) throw error;
-        left = wait.minusMillis(Transport.now() - start);
-        if (left.isNegative() || left.isZero()) throw Kind.CONFLICT.error("another process holds the lock");
+        if (isOver) throw Kind.CONFLICT.error("another process holds the lock");
       }
     }
   }

@@ -21,12 +21,17 @@ final class Node {
   final Upgrade upgrade = new Upgrade();
   /** Until this time, no hint leads to the node. */
   volatile long avoidedUntil = Long.MIN_VALUE;
+  /** The epoch that the node has last named, or 0. */
+  volatile long epoch;
   private volatile boolean isRetired;
 
   Node(Endpoint endpoint, InetAddress address) {
     this.endpoint = endpoint;
     this.address = address;
   }
+
+  /** Whether the node is known to have an older epoch, as the nodes of a standby have. */
+  boolean isBehind(long newest) { return epoch > 0 && epoch < newest; }
 
   /** Whether an idle connection is still young, and has the present certificates. */
   boolean hasIdle(SSLSocketFactory tls) { return isUsable(idle.peek(), tls); }

@@ -26,12 +26,21 @@ final class Nodes {
 
   List<Node> all() { return all; }
 
-  Node current() { return current; }
+  /** Returns the current node. Passes the nodes that are behind {@code epoch}, unless all are. */
+  Node serving(long epoch) {
+    if (current.isBehind(epoch)) {
+      // After a whole round, the current node is the same as before.
+      mutex.run(() -> {
+        for (int left = all.size(); left > 0 && current.isBehind(epoch); left--) current = after(current);
+      });
+    }
+    return current;
+  }
 
   /** Turns to the next node, unless another thread has already left {@code node}. */
   void leave(Node node) {
     mutex.run(() -> {
-      if (current == node) current = all.get((all.indexOf(node) + 1) % all.size());
+      if (current == node) current = after(node);
     });
   }
 
@@ -62,6 +71,8 @@ final class Nodes {
     known.values().forEach(Node::retire);
     return found;
   }
+
+  private Node after(Node node) { return all.get((all.indexOf(node) + 1) % all.size()); }
 
   private Stream<Node> of(Endpoint endpoint) { return all.stream().filter(node -> node.endpoint == endpoint); }
 

@@ -20,6 +20,7 @@ final class QueueCalls {
   private final MessageQueue<?> queue;
   /** The place behind the last claim. Only one thread claims. */
   private volatile String cursor;
+  private long cursorEpoch;
 
   QueueCalls(Calls calls, MessageQueue<?> queue) {
     this.calls = calls;
@@ -28,6 +29,10 @@ final class QueueCalls {
 
   /** Returns jobs with the JSON of their messages. */
   List<Job<Bytes>> claim(int limit, long lease) {
+    // A promotion or a recovery can lose claims, whose messages then wait before the cursor.
+    long epoch = calls.transport().epochs.newest();
+    if (epoch != cursorEpoch) cursor = null;
+    cursorEpoch = epoch;
     Json request = queue.request("claim").with("limit", Math.min(limit, JOBS_MAX)).with("leaseMs", lease)
         .with("attemptsMax", queue.attemptsMax()).with("after", cursor).with("block", true);
     Json answer = calls.transport().send(request(request, BLOCK), calls.end() + BLOCK).json();

@@ -11,22 +11,26 @@ final class Routes {
 
   private final Leaders leaders = new Leaders();
   private final Nodes nodes;
+  private final Epochs epochs;
   private final Links links;
   private final Lifetime lifetime;
   private final AtomicLong searchedAt = new AtomicLong(Transport.now() - PAUSE_MILLIS);
 
-  Routes(Nodes nodes, Links links, Lifetime lifetime) {
+  Routes(Nodes nodes, Epochs epochs, Links links, Lifetime lifetime) {
     this.nodes = nodes;
+    this.epochs = epochs;
     this.links = links;
     this.lifetime = lifetime;
   }
 
-  /** The operation is null for other requests. */
+  /** The operation is null for other requests, and for further attempts. */
   Node choose(Operation operation) {
-    if (operation == null || operation.key() == null) return nodes.current();
+    long epoch = epochs.newest();
+    leaders.enter(epoch);
+    if (operation == null || operation.key() == null) return nodes.serving(epoch);
     Hint hint = leaders.find(operation.keyspace(), operation.key());
     Node leader = hint == null ? null : linked(hint.leader());
-    return leader != null && Transport.now() >= leader.avoidedUntil ? leader : nodes.current();
+    return leader != null && Transport.now() >= leader.avoidedUntil ? leader : nodes.serving(epoch);
   }
 
   void note(Operation operation, Hint hint) {
@@ -40,7 +44,8 @@ final class Routes {
   private Node linked(long number) {
     for (Node node : nodes.all()) {
       FrameLink link = links.usable(node);
-      if (link != null && link.nodeNumber == number) return node;
+      // Both clusters of a pair have a node with this number.
+      if (link != null && link.nodeNumber == number && !node.isBehind(epochs.newest())) return node;
     }
     return null;
   }
@@ -50,7 +55,8 @@ final class Routes {
     long last = searchedAt.get();
     if (Transport.now() - last < PAUSE_MILLIS || !searchedAt.compareAndSet(last, Transport.now())) return;
     for (Node node : nodes.all()) {
-      if (links.usable(node) == null && !node.upgrade.isPaused()) lifetime.start("tenon-link", () -> open(node));
+      boolean isMissing = links.usable(node) == null && !node.isBehind(epochs.newest());
+      if (isMissing && !node.upgrade.isPaused()) lifetime.start("tenon-link", () -> open(node));
     }
   }
 

@@ -14,7 +14,7 @@ final class Transport {
   /** The silence after which the first attempt gives up on a node. Each slow attempt raises it by half. */
   static final long PATIENCE = 1_500;
   static final long PATIENCE_MAX = 600_000;
-  private static final int PAUSE_MAX = 100;
+  static final int PAUSE_MAX = 100;
 
   final Lifetime lifetime = new Lifetime();
   final Workers workers = new Workers(lifetime);
@@ -28,11 +28,11 @@ final class Transport {
 
   Transport(List<Endpoint> endpoints, String token, Supplier<SSLSocketFactory> tls) {
     nodes = new Nodes(endpoints);
-    epochs = new Epochs(nodes, lifetime, this::askEpoch);
+    epochs = new Epochs(nodes, clock, lifetime, this::askEpoch);
     var http = new Http(token, tls, clock, epochs, lifetime);
     links = new Links(http, clock, epochs, workers::runInBackground);
     attempts = new Attempts(http, links, clock, epochs);
-    routes = new Routes(nodes, links, lifetime);
+    routes = new Routes(nodes, epochs, links, lifetime);
   }
 
   /** Returns the time of the monotonic clock. */
@@ -51,7 +51,7 @@ final class Transport {
     lifetime.awaitThreads();
   }
 
-  /** Whether a recovery has ended the epoch of an open stream. */
+  /** Whether a recovery or a promotion has ended the epoch of an open stream. */
   boolean isOutdated(Reply stream) {
     epochs.refresh(now() + PATIENCE);
     return epochs.hasEnded(stream.epoch());
