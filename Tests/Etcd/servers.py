@@ -116,7 +116,9 @@ def active(gateways):
 
 
 class ClusterTest(unittest.TestCase):
-    """Each test has three nodes. With TENON_KEEP, its folder stays."""
+    """Each test has three nodes, unless `options` say otherwise. With TENON_KEEP, its folder stays."""
+
+    options: tuple[object, ...] = ()
 
     def run(self, result=None):
         """Ends the servers after an interruption too, when unittest omits the cleanups."""
@@ -130,7 +132,7 @@ class ClusterTest(unittest.TestCase):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="tenon-etcd-"))
         if not os.environ.get("TENON_KEEP"):
             self.addCleanup(shutil.rmtree, self.folder)
-        self.cluster = self.enterContext(Cluster(folder=self.folder / "cluster"))
+        self.cluster = self.enterContext(Cluster(*self.options, folder=self.folder / "cluster"))
         self.environment, self.tenon = self.cluster.environment, self.cluster.tenon
 
     def certificate(self):

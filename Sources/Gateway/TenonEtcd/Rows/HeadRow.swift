@@ -7,8 +7,11 @@ struct HeadRow: Hashable {
     fileprivate static let format: UInt8 = 1
     /// The revisions and terms that a restore skips, because clients may have seen them.
     static let restoreGap: Int64 = 1_000_000_000
+    /// The size of an ``origin`` without the term of a pair: cluster 16 · epoch 8 · keyspace 4.
+    private static let unpairedOriginBytes = 28
 
-    /// The cluster, its epoch and the keyspace in which the row was written; empty at first.
+    /// The cluster, its epoch, the keyspace and the pair's term in which the row was written; empty
+    /// at first.
     var origin = Bytes()
     /// The number by which etcd's clients know the keyspace.
     var clusterID: UInt64 = 0
@@ -29,17 +32,27 @@ struct HeadRow: Hashable {
     /// The oldest revision at which a watch can begin.
     var firstWatchable: Int64 { max(compacted, loaded + 1) }
 
-    /// Begins the next term. After a restore or a recovery, no old revision stays valid.
+    /// Begins the next term. After a restore, a recovery or a promotion, no old revision stays valid.
     mutating func beginTerm(in current: Bytes) {
         if origin.isEmpty {
             clusterID = .random(in: 1 ... .max)
         } else if origin != current {
-            revision += Self.restoreGap
-            term += Self.restoreGap
+            // A forced promotion can have lost the gap of each promotion since this row.
+            let promotions = Self.pairTerm(in: current) - Self.pairTerm(in: origin)
+            let gap = Self.restoreGap * max(promotions, 1)
+            revision += gap
+            term += gap
             compacted = revision
         }
         origin = current
         term += 1
+    }
+
+    /// Returns the term of the pair in an ``origin``; 1 before the first promotion.
+    private static func pairTerm(in origin: Bytes) -> Int64 {
+        guard origin.count > unpairedOriginBytes else { return 1 }
+        var reader = ByteReader(origin[unpairedOriginBytes..<origin.count])
+        return Int64((try? reader.uint32()) ?? 1)
     }
 }
 
