@@ -1,3 +1,4 @@
+import TenonBackup
 package import TenonClient
 import TenonCore
 import TenonReports
@@ -79,17 +80,9 @@ package struct DeployedDrill: Sendable {
 
     /// Checks that the drill is safe now, and changes nothing.
     package func plan(on client: TenonClient) async throws -> Plan {
-        try await Self.requireRights(client)
-        try await DrillClaim.requireNone(client)
-        try await Self.requireNoDrop(client)
-        let directory = try await ClusterHealth.awaitWhole(client, within: Self.healthPatience)
-            .directory
+        let directory = try await Self.requireCalm(client)
         let loss = try PlannedLoss(lose, in: directory)
-        guard let model = directory.keyspace(named: like), !model.id.isSystem,
-            model.state == .serving
-        else {
-            throw InputError("--like \(like): name a serving keyspace of `tenon keyspace list`")
-        }
+        let model = try await model(in: directory, client)
         let procedure = try LossProcedure.of(self, losing: loss, in: directory)
         try loss.requireVoter(of: model, in: directory)
         try procedure.requireApprovals(for: client.certifiedName, in: directory, at: .now)
@@ -97,11 +90,6 @@ package struct DeployedDrill: Sendable {
         let least = shape.starts.count * DeployedLoad.tabletRateMin
         guard rate >= least else {
             throw InputError("--rate \(rate) is too low to measure a gap: give at least \(least)")
-        }
-        do {
-            _ = try await client.keyspace(like).get(DrillClaim.key)
-        } catch let error as TenonError where error.kind == .denied {
-            throw InputError(Self.neededRights)
         }
         let drilled = procedure.drilled(loss, in: directory)
         let opening = [
@@ -117,6 +105,29 @@ package struct DeployedDrill: Sendable {
             variables: variables.merging(loss.variables) { $1 })
     }
 
+    /// Returns the directory of a whole cluster without another drill.
+    static func requireCalm(_ client: TenonClient) async throws -> Directory {
+        try await requireRights(client)
+        try await DrillClaim.requireNone(client)
+        try await requireNoDrop(client)
+        return try await ClusterHealth.awaitWhole(client, within: healthPatience).directory
+    }
+
+    /// Returns the keyspace of ``like``. Throws unless the client may use the keys of drills.
+    func model(in directory: Directory, _ client: TenonClient) async throws -> Directory.Keyspace {
+        guard let model = directory.keyspace(named: like), !model.id.isSystem,
+            model.state == .serving
+        else {
+            throw InputError("--like \(like): name a serving keyspace of `tenon keyspace list`")
+        }
+        do {
+            _ = try await client.keyspace(like).get(DrillClaim.key)
+        } catch let error as TenonError where error.kind == .denied {
+            throw InputError(Self.neededRights)
+        }
+        return model
+    }
+
     private static let neededRights =
         "a drill needs the role operator, and a role with "
         + "--allow '*:\(TemporaryKeyspace.prefix) read,write,scan'"
@@ -126,13 +137,15 @@ package struct DeployedDrill: Sendable {
         if try await client.describe().isClipped { throw InputError(neededRights) }
     }
 
-    private static func requireNoDrop(_ client: TenonClient) async throws {
+    /// Throws if the keyspace of an earlier drill is still being dropped.
+    static func requireNoDrop(_ client: TenonClient) async throws {
         guard try await DrillClaim.awaitDrop(client, within: healthPatience) else {
             throw InputError(DrillClaim.dropAdvice)
         }
     }
 
-    private static func warnings(about directory: Directory, isLifted: Bool) -> [String] {
+    /// Returns the notes about safeguards and backups that concern the temporary keyspace.
+    static func warnings(about directory: Directory, isLifted: Bool) -> [String] {
         var warnings: [String] = []
         if !directory.safeguards.persons.isEmpty, isLifted {
             warnings.append(
@@ -191,6 +204,11 @@ package struct DeployedDrill: Sendable {
             } catch let error as ClusterHealth.Degraded {
                 throw InputError("\(error)\n\(record.advice)")
             }
+        }
+        if let primary = record.primary, let side = try? await Side(client),
+            primary != "\(side.directory.cluster)"
+        {
+            say("note: the drill has left the roles exchanged: see `tenon standby status`")
         }
         if try await !claim.release() { throw InputError(DrillClaim.dropAdvice) }
         return true

@@ -41,34 +41,8 @@ struct DeployedRun {
 
     /// Runs the drill, and cleans up in any case.
     mutating func perform() async throws -> DrillReport {
-        try Task.checkCancellation()
-        // A cancellation must not fall between the keyspace and its record.
-        let claim = try await Task { [record, plan, client] in
-            try await DrillClaim.make(record, plan.shape.settings, client)
-        }.value
-        let renewal = claim.startRenewing()
-        defer { renewal.cancel() }
-        do {
-            var report = try await measure(claim)
-            if let note = await cleanUp(claim) { report.notes.append(note) }
-            return report
-        } catch {
-            if let note = await cleanUp(claim) { drill.say(note) }
-            throw error
-        }
-    }
-
-    /// Drops the keyspace, also after a cancellation. Returns a note if the keyspace stays.
-    private func cleanUp(_ claim: DrillClaim) async -> String? {
-        let name = TemporaryKeyspace.name
-        if let damage {
-            return "note: \(name) stays, because \(damage); repair it, and run `tenon drill finish`"
-        }
-        do {
-            let isGone = try await Task { try await claim.release() }.value
-            return isGone ? nil : "note: \(DrillClaim.dropAdvice)"
-        } catch {
-            return "note: \(name) stays: \(error); then run `tenon drill finish`"
+        try await DrillClaim.holding(record, plan.shape.settings, client, say: drill.say) {
+            try await measure($0)
         }
     }
 
@@ -141,7 +115,11 @@ struct DeployedRun {
             drill, of: plan.loss, with: steps, before: before, variables: variables, client)
         await outage.run(under: load, claim)
         damage = outage.damage
-        if damage == nil { try? await claim.renew(needsRepair: false) }
+        if let damage {
+            claim.keep(because: damage)
+        } else {
+            try? await claim.renew(needsRepair: false)
+        }
         try await Task.sleep(for: load.calmTime)
         return outage
     }

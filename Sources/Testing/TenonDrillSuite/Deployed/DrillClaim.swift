@@ -25,6 +25,9 @@ final class DrillClaim: Sendable {
         /// The options `--switch-over` and `--lift`; nil in the record of an older release.
         var switchesOver: Bool?
         var lift: [String]?
+        /// The name of a ``RecoveryDrill``, and the cluster that was the primary at its start.
+        var recovery: String?
+        var primary: String?
         /// Whether the fault, or an order of the drill, may be in force.
         var needsRepair = false
         /// A text that changes with each owner.
@@ -43,11 +46,15 @@ final class DrillClaim: Sendable {
 
         /// The message for a run that finds this record.
         var advice: String {
+            let subject = recovery ?? "the loss of \(lose.joined(separator: " "))"
             var lines = [
-                "another drill is running or unfinished: the loss of "
-                    + "\(lose.joined(separator: " ")), started at \(startedAt) by \(owner)"
+                "another drill is running or unfinished: \(subject), started at \(startedAt) by "
+                    + owner
             ]
-            if !needsRepair {
+            if let recovery, recovery != RecoveryDrill.Kind.undo.rawValue {
+                lines.append(
+                    "if it has ended, follow `tenon standby status`, and run `tenon drill finish`")
+            } else if !needsRepair {
                 lines.append("it needs no repair; if it has ended, run `tenon drill finish`")
             } else if let heal {
                 lines.append("its repair is: \(heal)")
@@ -80,6 +87,8 @@ final class DrillClaim: Sendable {
     private let client: TenonClient
     private let record: Record
     private let isTaken = Locked(false)
+    /// The reason why the record must stay: the cluster has not recovered.
+    private let damage = Locked<String?>(nil)
 
     private var keyspace: Keyspace { client.keyspace(TemporaryKeyspace.name) }
 
@@ -113,6 +122,43 @@ final class DrillClaim: Sendable {
     /// Throws if a drill is running or unfinished.
     static func requireNone(_ client: TenonClient) async throws {
         if let found = try await find(client) { throw InputError(found.record.advice) }
+    }
+
+    /// Runs a drill under a new claim, and cleans up in any case.
+    static func holding(
+        _ record: Record, _ settings: KeyspaceSettings, _ client: TenonClient,
+        say: (String) -> Void, _ body: (DrillClaim) async throws -> DrillReport
+    ) async throws -> DrillReport {
+        try Task.checkCancellation()
+        // A cancellation must not fall between the keyspace and its record.
+        let claim = try await Task { try await make(record, settings, client) }.value
+        let renewal = claim.startRenewing()
+        defer { renewal.cancel() }
+        do {
+            var report = try await body(claim)
+            if let note = await claim.cleanUp() { report.notes.append(note) }
+            return report
+        } catch {
+            if let note = await claim.cleanUp() { say(note) }
+            throw error
+        }
+    }
+
+    /// Lets the keyspace and the record stay after the drill.
+    func keep(because reason: String) { damage.withLock { $0 = reason } }
+
+    /// Drops the keyspace, also after a cancellation. Returns a note if the keyspace stays.
+    private func cleanUp() async -> String? {
+        let name = TemporaryKeyspace.name
+        if let damage = damage.withLock({ $0 }) {
+            return "note: \(name) stays, because \(damage); repair it, and run `tenon drill finish`"
+        }
+        do {
+            let isGone = try await Task { try await release() }.value
+            return isGone ? nil : "note: \(Self.dropAdvice)"
+        } catch {
+            return "note: \(name) stays: \(error); then run `tenon drill finish`"
+        }
     }
 
     /// Creates the keyspace and the record.

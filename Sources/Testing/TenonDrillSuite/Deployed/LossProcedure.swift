@@ -119,14 +119,8 @@ struct LossProcedure: Equatable, Sendable {
     func requireApprovals(for person: String?, in directory: Directory, at time: WallTime)
         throws(InputError)
     {
-        let actor = person.map { Credential(.client($0), serial: "0", issuedAt: time) } ?? .insecure
         for name in lifts {
-            do {
-                _ = try directory.safeguards.approval(
-                    of: GuardedAction(.lift, name), for: actor, at: time)
-            } catch {
-                throw InputError(error.message)
-            }
+            try directory.requireApproval(of: GuardedAction(.lift, name), for: person, at: time)
         }
     }
 
@@ -151,5 +145,21 @@ struct LossProcedure: Equatable, Sendable {
             ? "lift: writes to \(names) stop from the fault until the drill lifts --ack"
             : "lift: the drill lifts --ack of \(names) before the fault"
         return drain + [lift + "; the rule returns after the repair"]
+    }
+}
+
+extension Directory {
+    /// Throws unless the two-person rule lets a person take an action.
+    ///
+    /// - Parameter person: the name in the client's certificate; nil without TLS.
+    func requireApproval(of action: GuardedAction, for person: String?, at time: WallTime)
+        throws(InputError)
+    {
+        let actor = person.map { Credential(.client($0), serial: "0", issuedAt: time) } ?? .insecure
+        do {
+            _ = try safeguards.approval(of: action, for: actor, at: time)
+        } catch {
+            throw InputError(error.message)
+        }
     }
 }

@@ -44,6 +44,13 @@ struct TemporaryKeyspace: Sendable {
         settings.options[number: .bytesMax] = Self.bytesMax
     }
 
+    /// The same shape without `--only-in`.
+    var allowedAnywhere: TemporaryKeyspace {
+        var copy = self
+        copy.settings.options[.onlyIn] = nil
+        return copy
+    }
+
     /// Returns the tablet of each of the ``starts``.
     func tablets(in directory: Directory) -> [TabletDescriptor] {
         guard let id = directory.keyspace(named: Self.name)?.id else { return [] }

@@ -116,7 +116,8 @@ extension DrillReport {
         func text(_ seconds: Double?) -> String { seconds.map(Self.text(seconds:)) ?? "–" }
         let lost = lost ?? 0
         let missing = "not measured"
-        let point = lost == 0 ? "no data was lost" : "or more of the writes"
+        let spared = writesAtRisk == nil ? "no data was lost" : "after a sudden loss"
+        let point = lost == 0 ? spared : "or more of the writes"
         let bound = gapBoundSeconds.map { "the bound is \(text($0))" } ?? "between two writes"
         return [
             (

@@ -63,6 +63,8 @@ package struct DrillReport: Sendable {
     var rtoSeconds: Double?
     /// The time that the lost writes span; nil if it was not measured.
     var rpoSeconds: Double?
+    /// The writes within ``rpoSeconds`` that a rehearsal has saved, but a sudden loss would lose.
+    var writesAtRisk: Int?
     /// The longest time between two acknowledged writes of a tablet, and its bound.
     var gapSeconds: Double?
     var gapBoundSeconds: Double?
@@ -196,10 +198,10 @@ package struct DrillReport: Sendable {
     /// The acknowledged writes that the drill has read back.
     var checkedWrites: Int { lost == nil ? 0 : acknowledged - unread }
 
-    /// The RPO, which is 0 only if all writes were read back, and none was lost.
+    /// The RPO, which is 0 only if all writes were read back, and none was lost or at risk.
     var recoveryPoint: Double? {
         guard let lost, acknowledged > 0, hasFault || lost > 0 else { return nil }
-        guard lost > 0 else { return unread == 0 ? 0 : nil }
+        guard lost > 0 || writesAtRisk != nil else { return unread == 0 ? 0 : nil }
         return rpoSeconds.flatMap { $0 > 0 ? $0 : nil }
     }
 
@@ -207,7 +209,8 @@ package struct DrillReport: Sendable {
     var record: DrillRecord {
         DrillRecord(
             name: drill, level: level, hasPassed: verdict == .passed,
-            gap: .milliseconds(Int((gapSeconds ?? 0) * 1_000)), lost: UInt64(lost ?? 0))
+            gap: .milliseconds(Int((gapSeconds ?? rtoSeconds ?? 0) * 1_000)),
+            lost: UInt64((verdict == .passed ? writesAtRisk : nil) ?? lost ?? 0))
     }
 
     /// Returns the time from the oldest lost write to the fault, or to a later lost write.

@@ -40,7 +40,7 @@ private func requireText(_ commands: KeyValuePairs<String, String?>) throws {
     }
 }
 
-/// The options that only `tenon drill run custom` takes.
+/// The options of `tenon drill run custom`. Drills with `--deployed` share some of them.
 struct CustomDrillOptions: ParsableArguments {
     /// The largest rate, and the largest number of operations. The drill keeps each operation.
     private static let (rateMax, operationsMax) = (5_000, 2_000_000)
@@ -101,17 +101,25 @@ struct CustomDrillOptions: ParsableArguments {
         let given: KeyValuePairs<String, Any?> = [
             "--endpoints": connection.endpoints, "--certs": connection.certs,
             "--timeout": connection.timeout, "--insecure": connection.insecure ? true : nil,
-            "--lose": lose.first, "--fault": fault, "--heal": heal, "--like": like, "--rate": rate,
-            "--scenario": workloads.first, "--detect-timeout": detectTimeout,
-            "--recovery-timeout": recoveryTimeout, "--dry-run": dryRun ? true : nil,
-            "--switch-over": switchOver ? true : nil, "--lift": lift.first,
+            "--like": like, "--rate": rate, "--recovery-timeout": recoveryTimeout,
+            "--dry-run": dryRun ? true : nil,
+        ]
+        return given.first { $0.value != nil }?.key ?? firstOfLoss
+    }
+
+    /// The first option on the command line that only `custom` takes; nil if there is none.
+    var firstOfLoss: String? {
+        let given: KeyValuePairs<String, Any?> = [
+            "--lose": lose.first, "--fault": fault, "--heal": heal, "--scenario": workloads.first,
+            "--detect-timeout": detectTimeout, "--switch-over": switchOver ? true : nil,
+            "--lift": lift.first,
         ]
         return given.first { $0.value != nil }?.key
     }
 
     /// Checks the options of `run`, and returns their drill.
     func drill(of run: DrillRun) throws -> DeployedDrill {
-        try refuseLocalOptions(of: run)
+        var drill = try settings(of: run)
         guard !lose.isEmpty else {
             throw ValidationError(
                 "Name the loss: --lose node=NAME, host=NAME, dc=NAME or city=NAME.")
@@ -120,9 +128,18 @@ struct CustomDrillOptions: ParsableArguments {
             throw ValidationError("Give both --fault and --heal, or neither to pull a cable.")
         }
         try requireText(["--fault": fault, "--heal": heal])
-        var drill = DeployedDrill()
         (drill.lose, drill.fault, drill.heal) = (lose, fault, heal)
         (drill.switchesOver, drill.lift) = (switchOver, lift)
+        drill.scenarios = try scenarios(workloads + run.scenarios.map(\.rawValue))
+        drill.detectTimeout =
+            detectTimeout?.duration ?? (fault == nil ? .seconds(600) : drill.detectTimeout)
+        return drill
+    }
+
+    /// Checks the options that all drills of a deployed cluster take, and returns their values.
+    func settings(of run: DrillRun) throws -> DeployedDrill {
+        try refuseLocalOptions(of: run)
+        var drill = DeployedDrill()
         (drill.like, drill.rate) = (like ?? drill.like, rate ?? drill.rate)
         drill.seconds = run.minutes.map { $0 * 60 } ?? run.seconds ?? drill.seconds
         guard (1...Self.rateMax).contains(drill.rate),
@@ -132,9 +149,6 @@ struct CustomDrillOptions: ParsableArguments {
                 "Give a --rate from 1 to \(Self.rateMax), and at most \(Self.operationsMax) "
                     + "operations in --seconds.")
         }
-        drill.scenarios = try scenarios(workloads + run.scenarios.map(\.rawValue))
-        drill.detectTimeout =
-            detectTimeout?.duration ?? (fault == nil ? .seconds(600) : drill.detectTimeout)
         drill.recoveryTimeout = recoveryTimeout?.duration ?? drill.recoveryTimeout
         (drill.seed, drill.historyPath) = (run.seed ?? drill.seed, run.history)
         drill.application = run.application.value
@@ -163,24 +177,30 @@ struct CustomDrillOptions: ParsableArguments {
         ]
         guard let option = given.first(where: { $0.value != nil })?.key else { return }
         throw ValidationError(
-            "custom takes no \(option): it strikes the cluster of --endpoints once.")
+            "\(run.name) takes no \(option): it strikes the cluster of --endpoints once.")
     }
 }
 
 extension ConnectionOptions {
+    /// The settings of a drill's clients.
+    var drillConfiguration: TenonClient.Configuration {
+        var configuration = identity
+        configuration.timeout = timeout?.duration ?? .seconds(15)
+        return configuration
+    }
+
     /// Runs `body` with a client, and with `drill` after adding the variables of this connection.
-    fileprivate func connecting<Result>(
+    func connecting<Result>(
         _ drill: DeployedDrill, _ body: (DeployedDrill, TenonClient) async throws -> Result
     ) async throws -> Result {
-        var (drill, configuration) = (drill, identity)
+        var drill = drill
         let endpoints = try parsedEndpoints().map(\.description)
         let certificates = foundCertificates.map { LocalFile.absolute($0.path) }
         // The certificates of a local cluster are in its folder.
         if let certificates { try LocalDrillLock.take(in: certificates + "/../..", isShared: true) }
         drill.variables = UserApplication.variables(
             endpoints: endpoints, certificates: certificates, keyspace: DeployedDrill.keyspace)
-        configuration.timeout = timeout?.duration ?? .seconds(15)
-        return try await withTenonClient(endpoints: endpoints, configuration: configuration) {
+        return try await withTenonClient(endpoints: endpoints, configuration: drillConfiguration) {
             try await body(drill, $0)
         }
     }
@@ -206,16 +226,25 @@ extension DrillRun {
                         patience: .seconds(60))?.holds == true
                 }
             }
-            let filing = try DrillFiling(result)
-            try output.show(filing.report, text: result.text)
+            return try await file(result, in: [client])
+        }
+    }
+
+    /// Prints the result of a deployed drill, writes its files, and records it in each cluster.
+    func file(_ result: DrillReport, in clusters: [TenonClient]) async throws -> Outcome {
+        let filing = try DrillFiling(result)
+        try output.show(filing.report, text: result.text)
+        for (place, client) in clusters.enumerated() {
             do {
-                try await filing.file(at: report, recordingWith: client) { Console.note($0) }
+                try await filing.file(at: report, recordingWith: client) {
+                    if place == 0 { Console.note($0) }
+                }
             } catch  where result.verdict == .failed {
                 // A damaged cluster records nothing, and must not hide the verdict.
                 Console.error("\(error)")
             }
-            return (result.verdict, result.reason, result.text)
         }
+        return (result.verdict, result.reason, result.text)
     }
 }
 
@@ -223,7 +252,7 @@ extension DrillRun {
 struct DrillFinish: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "finish",
-        abstract: "Clean up after an unfinished `drill run custom`.",
+        abstract: "Clean up after an unfinished drill of a deployed cluster.",
         discussion: """
             The command makes sure that the drill has ended, reverses its switch-over and its \
             lifts, waits for a healthy cluster, and drops the temporary keyspace. It works from \

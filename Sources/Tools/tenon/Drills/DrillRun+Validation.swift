@@ -13,6 +13,8 @@ extension DrillRun {
         try require(
             (seconds ?? 1) > 0 && (minutes ?? 1) > 0 && (minutes ?? 1) <= 600,
             "A fault must last from 1 s to 600 minutes.")
+        guard !recovery.deployed else { return _ = try recovery.drill(of: self) }
+        if let option = recovery.firstGiven { throw ValidationError("\(option) needs --deployed.") }
         guard drill == DeployedDrill.name else { return try validateBuiltIn() }
         _ = try custom.drill(of: self)
     }
@@ -29,7 +31,8 @@ extension DrillRun {
         if let option = custom.firstGiven {
             throw ValidationError(
                 "\(drill) takes no \(option). Only `tenon drill run custom` "
-                    + "drills a deployed cluster.")
+                    + "drills a deployed cluster, and switch-over, promotion or undo with "
+                    + "--deployed.")
         }
         if plan.hasOwnLoad, name == DrillRun.suite || application.isGiven {
             throw ValidationError("The drill \(drill) has a load of its own.")

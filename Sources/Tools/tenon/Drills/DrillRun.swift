@@ -28,6 +28,10 @@ struct DrillRun: AsyncParsableCommand {
             The commands find the nodes in TENON_DRILL_NODES and TENON_DRILL_HOSTS. In two cities, \
             --switch-over and --lift give the orders that such a loss needs, and reverse them.
 
+            With --deployed, `switch-over`, `promotion` and `undo` also use the cluster of \
+            --endpoints and a temporary keyspace. The first two pause all writes twice, lose none, \
+            and end in the first roles. --seconds is the standby's time as the primary.
+
             --load and --check get TENON_ENDPOINTS, TENON_CERTS and TENON_KEYSPACE.
 
             With --negative-control, the nodes break one rule on purpose. The drill must then fail, \
@@ -41,6 +45,7 @@ struct DrillRun: AsyncParsableCommand {
               tenon drill run leader-kill --load ./my-app --check ./my-balances
               tenon drill run custom --lose city=shanghai --fault ./cut.sh --heal ./mend.sh
               tenon drill run custom --lose city=beijing --like ledger --lift ledger
+              tenon drill run promotion --deployed --from s3://bank/b --dry-run
             """)
 
     @Argument(help: "The name of the drill: custom, or see `tenon drill list`.")
@@ -102,7 +107,8 @@ struct DrillRun: AsyncParsableCommand {
 
     @OptionGroup var options: ClusterServeOptions
     @OptionGroup(title: "Your application") var application: ApplicationOptions
-    @OptionGroup(title: "The drill custom") var custom: CustomDrillOptions
+    @OptionGroup(title: "A deployed cluster") var custom: CustomDrillOptions
+    @OptionGroup(title: "Its switch-over, promotion and undo") var recovery: RecoveryDrillOptions
 
     @OptionGroup var output: Output
 
@@ -138,7 +144,9 @@ struct DrillRun: AsyncParsableCommand {
     func run() async throws {
         try refuseExtraArgument()
         try await reportingClusterErrors {
-            guard !custom.dryRun else { return try await planCustom() }
+            guard !custom.dryRun else {
+                return recovery.deployed ? try await planRecovery() : try await planCustom()
+            }
             // If a signal ends the drill, the file must not show the result of an earlier run.
             var result = JUnitReport(name: title)
             try write(result)
@@ -176,6 +184,7 @@ struct DrillRun: AsyncParsableCommand {
     }
 
     private func outcome() async throws -> Outcome {
+        if recovery.deployed { return try await runRecovery() }
         guard let plan = DrillPlan.named(drill) else { return try await runCustom() }
         if negativeControl { NegativeControl.plant(plan.control) }
         try await claimCluster()
