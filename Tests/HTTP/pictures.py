@@ -4,9 +4,12 @@ import base64
 import os
 import pathlib
 import shutil
+from urllib.error import HTTPError
 
 from browser import LOOKS, SCREENS, Browser
 from cluster import ROOT, HTTPCluster
+from commands import eventually
+from test_console import read_metrics, standby_origin
 
 # With ALL_LOOKS=FOLDER, all screens in all looks go to that folder as well, for a review.
 REVIEW = os.environ.get("ALL_LOOKS")
@@ -45,6 +48,17 @@ def take_reports(cluster, browser):
             shutil.copy(page, REVIEW)
 
 
+def take_standby(browser: Browser) -> None:
+    """Takes the headline of a standby, and the picture of its pair."""
+    with HTTPCluster("--standby") as pair:
+        origin = standby_origin(pair)
+        eventually(lambda: read_metrics(origin, pair.monitor), despite=(HTTPError,))
+        browser.look("light")
+        browser.open(f"{origin}/console#token={pair.monitor}", "equal to the primary")
+        end = browser.find_element("class name", "tiles").location["y"]
+        take(browser, ROOT / "Docs/Images/console-standby.png", height=end)
+
+
 def main(cluster, browser):
     cluster.tenon("keyspace", "create", "accounts", "--survive", "city")
     for border in "2", "4", "6", "8":
@@ -73,5 +87,6 @@ cluster = HTTPCluster("--topology", ROOT / "deploy/topologies/2-2-1.json", "--en
 try:
     with Browser() as browser:
         main(cluster, browser)
+        take_standby(browser)
 finally:
     cluster.stop()

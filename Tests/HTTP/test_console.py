@@ -1,10 +1,24 @@
 """The console in a real browser."""
 
+import json
 import re
+from urllib.error import HTTPError
+from urllib.request import Request, urlopen
 
 from browser import LOOKS, SCREENS, Browser
-from cluster import ROOT, ClusterTest
-from commands import Failure, eventually
+from cluster import ROOT, ClusterTest, HTTPCluster
+from commands import PATIENCE, Failure, eventually
+
+
+def standby_origin(cluster: HTTPCluster) -> str:
+    """Returns the HTTP address of the partner's first node."""
+    endpoints = json.loads(cluster.tenon("status", "--json"))["pair"]["partnerEndpoints"]
+    return str(json.loads(cluster.tenon("status", "--json", "--endpoints", endpoints))["nodes"][0]["http"])
+
+
+def read_metrics(origin: str, token: str) -> str:
+    with urlopen(Request(f"{origin}/metrics", headers={"Authorization": f"Bearer {token}"}), timeout=PATIENCE) as answer:
+        return str(answer.read().decode())
 
 
 class ConsoleTest(ClusterTest):
@@ -89,6 +103,24 @@ class RoutineChecks(ConsoleTest):
         self.browser.expect("tablets not compared")
         self.assertRegex(self.ask("GET", "/metrics").body, b'comparison_tablets{result="incomplete"} [1-9]')
         self.assertEqual(self.browser.violations(), [])
+
+
+class Pair(ConsoleTest):
+    options = ("--standby", "--nodes", 1)
+
+    def test_both_sides_show_the_pair_and_the_standby_has_the_series_of_the_dashboard(self) -> None:
+        self.browser.open(self.link(), "Its own console shows its lag")
+        standby = standby_origin(self.cluster)
+        eventually(lambda: "\ntenon_standby_lag_seconds " in read_metrics(standby, self.cluster.monitor), despite=(HTTPError,))
+        metrics = read_metrics(standby, self.cluster.monitor)
+        for name in re.findall(r"tenon_standby_\w+", (ROOT / "deploy/monitoring/grafana.json").read_text()):
+            self.assertIn(f"\n{name} ", metrics)
+        self.browser.open(f"{standby}/console#token={self.cluster.monitor}", "This cluster is the standby.")
+        self.browser.expect("s behind")
+        for look in LOOKS:
+            with self.subTest(look=look):
+                self.browser.look(look)
+                self.assertEqual(self.browser.violations(), [])
 
 
 class ThreeCities(ConsoleTest):

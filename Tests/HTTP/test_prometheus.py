@@ -64,6 +64,8 @@ class Prometheus(ClusterTest):
         load = self.cluster.background("bench", "--workload", "mixed", "--rate", 100, "--seconds", 5)
         panels = json.loads((FILES / "grafana.json").read_text())["panels"]
         expressions = [target["expr"] for panel in panels for target in panel.get("targets", [])]
+        # Only a standby has these series: see test_console.py.
+        expressions = [expression for expression in expressions if "tenon_standby_" not in expression]
         selectors = re.findall(r"\btenon_\w+(?:{.*?})?", ALERTS.replace("tenon_runbooks", ""))
         # Only a cluster in several places has these series: see test_reports.py.
         selectors = [s for s in selectors if not s.startswith("tenon_drill_passed_timestamp_seconds{level=")]

@@ -111,7 +111,7 @@ import Testing
             try stage.give(.alterKeyspace(name: name, settings))
         case .acceptClock:
             for node in 1...5 { #expect(cluster.ask(node, .acceptClock) == .done) }
-        case .addNode, .undrain, .replace, .resumeRestore, .look:
+        case .addNode, .undrain, .replace, .resumeRestore, .mendPair, .look:
             Issue.record("no cure: \(remedy)")
         }
     }

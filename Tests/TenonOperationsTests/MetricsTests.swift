@@ -12,11 +12,11 @@ import Testing
     /// Returns the lines of a node that has a series of each metric.
     private func page(
         tablets: UInt64 = 1, keyspace name: String = "k", hasCities: Bool = true,
-        down: [UInt32] = []
+        down: [UInt32] = [], isStandby: Bool = false
     )
         -> [Substring]
     {
-        var directory = Sample.directory(tablets: tablets)
+        var directory = isStandby ? Sample.standby() : Sample.directory(tablets: tablets)
         for place in directory.nodes.indices where !hasCities {
             directory.nodes[place].locality = "city=sh,dc=\(place)"
         }
@@ -27,6 +27,7 @@ import Testing
         directory.backups = [BackupRecord(name: "b", agent: "a", run: 1, interval: .seconds(60))]
         var summary = Sample.status(of: directory.nodes[0], in: directory)
         let replicas = exchange(&summary.tablets, with: []).map(ReplicaFigures.init)
+        summary.clock.time = Sample.time
         summary.peers = [
             NodeStatus.Peer(
                 node: NodeID(2), isConnected: true, roundTripMicroseconds: 1, problem: "")
@@ -70,6 +71,18 @@ import Testing
         #expect(lines.contains(#"tenon_findings{kind="noMajority",severity="stopped"} \#(stops)"#))
     }
 
+    @Test func `only a standby has a lag, and no drill is due on it`() {
+        let (alone, standby) = (page(), page(isStandby: true))
+        #expect(alone.contains(#"tenon_pair_role{role="none"} 1"#))
+        #expect(!alone.contains { $0.hasPrefix("tenon_standby_") })
+        let expected: [Substring] = [
+            #"tenon_pair_role{role="standby"} 1"#, "tenon_pair_term 1",
+            "tenon_standby_lag_seconds 2.0", "tenon_standby_differences 0",
+        ]
+        for line in expected { #expect(standby.contains(line)) }
+        #expect(!standby.contains { $0.hasPrefix("tenon_drill_") })
+    }
+
     @Test func `a name cannot end its label`() {
         #expect(page(keyspace: "a\"\n\\").contains(#"tenon_store_bytes{keyspace="a\"\n\\"} 0"#))
     }
@@ -87,7 +100,9 @@ import Testing
         let file = Self.root.appending(path: "Docs/Reference/Metrics.md")
         let old = try String(contentsOf: file, encoding: .utf8)
         let head = "| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n"
-        let lines = page()
+        let lines =
+            page().filter { !$0.contains("tenon_standby_") }
+            + page(isStandby: true).filter { $0.contains("tenon_standby_") }
         let rows = lines.indices.filter { lines[$0].hasPrefix("# HELP") }.map { place in
             let words = lines[place].split(separator: " ", maxSplits: 3)
             let type = lines[place + 1].split(separator: " ")[3]

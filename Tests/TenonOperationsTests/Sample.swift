@@ -33,6 +33,27 @@ enum Sample {
             })
     }
 
+    /// Returns a standby that got its role an hour ago, and is 2 s behind at ``time``.
+    static func standby() -> Directory {
+        var directory = directory()
+        directory.tablets[0].lower = ""
+        directory.pairing = Pairing(
+            .standby, term: 0, partner: ClusterID(high: 1, low: 1), at: "a1:7501", follower: "f")
+        directory.pairing?.stamp = version(secondsAgo: 3_600)
+        var progress = StandbyProgress()
+        progress.through = version(secondsAgo: 2)
+        progress.newest = progress.through
+        progress.readAt = version(secondsAgo: 1)
+        progress.reportedAt = time
+        progress.comparison = .init(of: progress.through, beganAt: progress.through)
+        directory.standby = progress
+        return directory
+    }
+
+    static func version(secondsAgo seconds: Int) -> Timestamp {
+        Timestamp(time).earlier(by: .seconds(seconds))
+    }
+
     /// Returns the status of a node with a replica of each tablet. Node 1 leads.
     static func status(of node: Directory.Node, in directory: Directory) -> NodeStatus {
         var status = NodeStatus(

@@ -7,10 +7,13 @@ tests:
     interval: 1m
     input_series:
       - {series: 'up{job="tenon",instance="n1"}', values: '1 0x5'}
+      - {series: 'up{job="tenon-standby",instance="s1"}', values: '1 0x5'}
     alert_rule_test:
       - alertname: TenonNodeDown
         eval_time: 3m
         exp_alerts:
+          - exp_labels: {severity: page, job: tenon-standby, instance: s1}
+            exp_annotations: {summary: 's1 does not answer', runbook_url: 'Runbooks.md#a-node-is-down'}
           - exp_labels: {severity: page, job: tenon, instance: n1}
             exp_annotations: {summary: 'n1 does not answer', runbook_url: 'Runbooks.md#a-node-is-down'}
   - name: TenonNodeDown is quiet
@@ -615,6 +618,24 @@ tests:
       - {series: 'tenon_backup_closed_timestamp_seconds{job="tenon",instance="n1",backup="main"}', values: '1+60x10'}
       - {series: 'tenon_backup_interval_seconds{job="tenon",instance="n1",backup="main"}', values: '60x10'}
     alert_rule_test: [{alertname: TenonBackupOld, eval_time: 8m, exp_alerts: []}]
+  - name: TenonBackupOld follows the finding in a pair
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_backup_closed_timestamp_seconds{job="tenon",instance="n1",backup="main"}', values: '1x10'}
+      - {series: 'tenon_backup_interval_seconds{job="tenon",instance="n1",backup="main"}', values: '60x10'}
+      - {series: 'tenon_pair_role{job="tenon",instance="n1",role="none"}', values: '0x10'}
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="backupLate"}', values: '1x10'}
+      - {series: 'tenon_backup_closed_timestamp_seconds{job="tenon-standby",instance="n1",backup="main"}', values: '1x10'}
+      - {series: 'tenon_backup_interval_seconds{job="tenon-standby",instance="n1",backup="main"}', values: '60x10'}
+      - {series: 'tenon_pair_role{job="tenon-standby",instance="n1",role="none"}', values: '0x10'}
+      - {series: 'tenon_findings{job="tenon-standby",instance="n1",kind="backupLate"}', values: '0x10'}
+    alert_rule_test:
+      - alertname: TenonBackupOld
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon, backup: main}
+            exp_annotations: {summary: 'The backup main is five intervals old', runbook_url: 'Runbooks.md#a-backup-is-old'}
 
   - name: TenonBackupIncomplete fires
     external_labels: {tenon_runbooks: Runbooks.md}
@@ -666,6 +687,92 @@ tests:
     input_series:
       - {series: 'tenon_backup_key_not_stored{job="tenon",instance="n1"}', values: '1x10 0x10'}
     alert_rule_test: [{alertname: TenonBackupKeyNotStored, eval_time: 16m, exp_alerts: []}]
+
+  - name: TenonStandbyBehind fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="standbyBehind"}', values: '1x5'}
+    alert_rule_test:
+      - alertname: TenonStandbyBehind
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon}
+            exp_annotations: {summary: 'The standby is behind: `tenon status` names the cause', runbook_url: 'Runbooks.md#the-standby-is-behind'}
+  - name: TenonStandbyBehind is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="standbyBehind"}', values: '1x5'}
+      - {series: 'tenon_findings{job="tenon",instance="n2",kind="standbyBehind"}', values: '0x5'}
+    alert_rule_test: [{alertname: TenonStandbyBehind, eval_time: 3m, exp_alerts: []}]
+
+  - name: TenonStandbyDiffers fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="standbyDiffers"}', values: '1x5'}
+    alert_rule_test:
+      - alertname: TenonStandbyDiffers
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon}
+            exp_annotations: {summary: 'The standby differs from the primary', runbook_url: 'Runbooks.md#the-standby-differs'}
+  - name: TenonStandbyDiffers is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="standbyDiffers"}', values: '0x2 1 0'}
+    alert_rule_test: [{alertname: TenonStandbyDiffers, eval_time: 3m, exp_alerts: []}]
+
+  - name: TenonPromotionUnfinished fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="promotionUnfinished"}', values: '1x5'}
+    alert_rule_test:
+      - alertname: TenonPromotionUnfinished
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon}
+            exp_annotations: {summary: 'A promotion is unfinished, and no client can write', runbook_url: 'Runbooks.md#a-promotion-is-unfinished'}
+  - name: TenonPromotionUnfinished is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="promotionUnfinished"}', values: '0x2 1 0'}
+    alert_rule_test: [{alertname: TenonPromotionUnfinished, eval_time: 3m, exp_alerts: []}]
+
+  - name: TenonWindowOpen fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="windowOpen"}', values: '1x5'}
+    alert_rule_test:
+      - alertname: TenonWindowOpen
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon}
+            exp_annotations: {summary: 'The old primary may still take writes', runbook_url: 'Runbooks.md#the-old-primary-needs-a-fail-back'}
+  - name: TenonWindowOpen is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="windowOpen"}', values: '0x2 1 0'}
+    alert_rule_test: [{alertname: TenonWindowOpen, eval_time: 3m, exp_alerts: []}]
+
+  - name: TenonClusterDeposed fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="deposed"}', values: '1x5'}
+    alert_rule_test:
+      - alertname: TenonClusterDeposed
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon}
+            exp_annotations: {summary: 'The partner was promoted by force, and this cluster serves no data', runbook_url: 'Runbooks.md#the-old-primary-needs-a-fail-back'}
+  - name: TenonClusterDeposed is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="deposed"}', values: '0x2 1 0'}
+    alert_rule_test: [{alertname: TenonClusterDeposed, eval_time: 3m, exp_alerts: []}]
 
   - name: TenonCityDrillOverdue fires
     external_labels: {tenon_runbooks: Runbooks.md}

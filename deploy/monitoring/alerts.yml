@@ -6,7 +6,7 @@ groups:
   - name: tenon
     rules:
       - alert: TenonNodeDown
-        expr: up{job="tenon"} == 0
+        expr: up{job=~"tenon|tenon-standby"} == 0
         for: 1m
         labels: {severity: page}
         annotations:
@@ -281,10 +281,13 @@ groups:
           summary: 'The comparison of replicas is a day late'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#replicas-differ-or-are-not-compared'
 
+      # The backup of a standby ages while no new state arrives, so in a pair the finding decides.
       - alert: TenonBackupOld
         expr: >-
           time() - max by (job, backup) (tenon_backup_closed_timestamp_seconds > 0)
           > 5 * max by (job, backup) (tenon_backup_interval_seconds)
+          unless on (job) (max by (job) (tenon_pair_role{role="none"}) == 0
+          and min by (job) (tenon_findings{kind="backupLate"}) == 0)
         for: 1m
         labels: {severity: page}
         annotations:
@@ -314,6 +317,48 @@ groups:
         annotations:
           summary: 'No stored key opens the newest backups'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#no-stored-key-opens-a-backup'
+
+      # A node that is cut off hears no follower, so the best view of all nodes counts.
+      - alert: TenonStandbyBehind
+        expr: min by (job) (tenon_findings{kind="standbyBehind"}) > 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: 'The standby is behind: `tenon status` names the cause'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#the-standby-is-behind'
+
+      - alert: TenonStandbyDiffers
+        expr: max by (job) (tenon_findings{kind="standbyDiffers"}) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: 'The standby differs from the primary'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#the-standby-differs'
+
+      # A switch-over waits up to 30 s for its last round.
+      - alert: TenonPromotionUnfinished
+        expr: max by (job) (tenon_findings{kind="promotionUnfinished"}) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: 'A promotion is unfinished, and no client can write'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-promotion-is-unfinished'
+
+      - alert: TenonWindowOpen
+        expr: max by (job) (tenon_findings{kind="windowOpen"}) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: 'The old primary may still take writes'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#the-old-primary-needs-a-fail-back'
+
+      - alert: TenonClusterDeposed
+        expr: max by (job) (tenon_findings{kind="deposed"}) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: 'The partner was promoted by force, and this cluster serves no data'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#the-old-primary-needs-a-fail-back'
 
       # In a cluster of several cities, the time is 0 until a city drill has passed.
       - alert: TenonCityDrillOverdue
