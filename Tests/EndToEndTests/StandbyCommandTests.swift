@@ -124,6 +124,12 @@ struct StandbyCommandTests {
             #expect(saved.contains(#""key":"changed","value":"2""#), "\(saved)")
             #expect(saved.contains(#""key":"deleted","deleted":true,"kept":"1""#), "\(saved)")
             #expect(try await first.succeed("scan", "--stale") == "changed\t1\ndeleted\t1\n")
+
+            let undo = try await second.failure("undo", "--prefix", "c", "--since", "1", "--yes")
+            #expect(undo.contains("another cluster was the primary"))
+            try await first.succeed("standby", "remove", "--yes")
+            let again = try await first.failure("standby", "create", "--to", second.endpoints)
+            #expect(again.contains("the cluster in --to is the primary"))
         }
     }
 }

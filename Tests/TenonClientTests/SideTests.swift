@@ -85,6 +85,18 @@ struct SideTests {
         #expect(!stage.sent.contains { $0.id == silent && $0.link == Self.partnerLink })
     }
 
+    @Test func `a refused prepare fails, so that no transaction has votes of both sides`() throws {
+        var stage = try Self.settled()
+        let part = Transaction(conditions: [], then: [.get(key: "k")])
+        let tablets = [2, 3].map { Participant(tablet: TabletID($0), generation: .first) }
+        let prepare = Prepare(age: Timestamp(1), participants: tablets, part: part, places: [0])
+        let id = stage.submit(.write(.step(.prepare(prepare))), .key(keyspace: "default", "k"))
+        try stage.answer(try #require(stage.sent.last), .refusal(Refusal(.notPrimary, "standby")))
+        _ = try Self.changeSides(&stage)
+        #expect(stage.error(of: id)?.kind == .sessionExpired)
+        #expect(!stage.sent.contains { $0.id == id && $0.link == Self.partnerLink })
+    }
+
     @Test func `the number of an old tablet leads to no other keyspace`() throws {
         var stage = try Self.settled()
         _ = try Self.changeSides(&stage)

@@ -60,7 +60,8 @@ import Testing
     @Test(
         arguments: [
             ([], nil, 200), (["1"], nil, 503), (["6"], 7, 200), (["7"], 7, 200), (["8"], 7, 503),
-            (["7", "8"], 7, 503), (["new"], 7, 400),
+            (["7", "8"], 7, 503), (["new"], 7, 400), (["1"], 1 << 32 | 1, 200),
+            (["4294967297"], 2 << 32 | 1, 503), ([], 2 << 32 | 1, 200),
         ] as [([String], UInt64?, UInt)])
     func `a node refuses a client that knows a newer epoch`(
         known: [String], own: UInt64?, code: UInt

@@ -107,7 +107,7 @@ import Testing
         record.ranAt = Sample.time
         record.passedAt = Sample.time
         directory.drills = [record]
-        #expect(claim("recovery")?.statement.hasSuffix("7 lost writes; RTO: 2.50 s).") == true)
+        #expect(claim("recovery")?.statement.hasSuffix("the last 7 writes; RTO: 2.50 s).") == true)
         #expect(claim("recovery")?.state.name == "ok")
         #expect(claim("drills")?.state.name == "no-evidence")
     }

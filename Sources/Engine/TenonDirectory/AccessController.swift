@@ -118,6 +118,11 @@ package struct AccessController {
         var change = DirectoryChange(state)
         change.put(rules, at: time)
         change.put(numbers)
+        // The lost changes may have ended the cluster's time as the standby.
+        let role = rules.pairing?.role
+        if state.directory.standby != nil, role != .standby, role != .promoting {
+            change.delete(.standby)
+        }
         return change
     }
 }

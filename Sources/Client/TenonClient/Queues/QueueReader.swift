@@ -11,6 +11,15 @@ final class QueueReader: Sendable {
         var nextDueCheck = WallTime(milliseconds: 0)
         /// False after a refusal, because a principal with a scan limit may watch no range.
         var mayWatch = true
+        /// The history in which ``rest`` was found; nil before the first read.
+        var history: History?
+    }
+
+    /// A recovery or a promotion begins another history, which can lack claims and messages.
+    private struct History: Equatable {
+        let cluster: ClusterID
+        let epoch: Epoch
+        let term: UInt32?
     }
 
     /// The time after which a consumer looks for due messages and ended leases again.
@@ -69,7 +78,7 @@ final class QueueReader: Sendable {
     func read(limit: Int, without own: Set<Bytes>) async throws -> [QueuedMessage] {
         // A claim writes the message again, so it would get a default TTL that was set meanwhile.
         try await keyspace.requireLastingValues(keyspace.endOfCall(after: nil))
-        let waiting = try await firstItems(of: position.withLock { $0.rest }, limit: limit)
+        let waiting = try await firstItems(of: rest(), limit: limit)
         if let first = waiting.first { position.withLock { $0.rest.from = first.key } }
         guard timeToDueCheck == .zero else { return try waiting.map(keys.message) }
         let returned = try await endedLeases(limit: limit, without: own).map(keys.message)
@@ -81,6 +90,20 @@ final class QueueReader: Sendable {
             position.withLock { $0.nextDueCheck = next }
         }
         return try returned + (scheduled + waiting).map(keys.message)
+    }
+
+    /// Returns the keys that can be waiting: all of them if the history has changed.
+    private func rest() -> ScanRange {
+        let present = keyspace.client.loop.directory.map {
+            History(cluster: $0.cluster, epoch: $0.epoch, term: $0.pairing?.term)
+        }
+        return position.withLock { position in
+            if let known = position.history, known != present {
+                position.rest = keys.waiting.prefixRange
+            }
+            position.history = present
+            return position.rest
+        }
     }
 
     /// Lets the next read look for due messages.

@@ -90,13 +90,17 @@ extension Keyspace {
         )
     }
 
-    /// Throws unless the cluster is still in the epoch of a watch (Rule C10).
-    func require(_ epoch: Epoch) throws(TenonError) {
-        guard let current = client.loop.directory?.epoch, current > epoch else { return }
-        throw TenonError(
-            .historyGone, .notApplied,
-            "an operator's recovery may have undone reported changes: read the keys again"
-        ).because(.historyReplaced)
+    /// Throws unless the client still uses the cluster and the epoch of a watch (Rules B8, C10).
+    func require(_ epoch: Epoch, of origin: TokenOrigin) throws(TenonError) {
+        guard let directory = client.loop.directory,
+            directory.cluster != origin.cluster || directory.epoch > epoch
+        else { return }
+        let cause =
+            directory.cluster == origin.cluster
+            ? "an operator's recovery may have undone reported changes"
+            : "another cluster has become the primary"
+        throw TenonError(.historyGone, .notApplied, "\(cause): read the keys again")
+            .because(.historyReplaced)
     }
 
     // MARK: History

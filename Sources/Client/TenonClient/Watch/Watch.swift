@@ -54,7 +54,7 @@ public struct Watch: AsyncSequence, Sendable {
     /// Without this call, only the iterator finds these errors.
     package func confirm(timeout: Duration) async throws(TenonError) {
         let deadline = keyspace.endOfCall(after: timeout)
-        try keyspace.require(start.epoch)
+        try keyspace.require(start.epoch, of: origin)
         try await keyspace.following { () async throws(TenonError) in
             var progress = WatchProgress(start.parts, isInOrder: false)
             progress.divide(among: try await keyspace.tablets(deadline))
@@ -133,7 +133,7 @@ public struct Watch: AsyncSequence, Sendable {
 
         /// Removes and returns the next event, if it needs no further answer of a tablet.
         package mutating func takeReceivedEvent() throws(TenonError) -> WatchEvent? {
-            try keyspace.require(epoch)
+            try keyspace.require(epoch, of: origin)
             guard let (version, changes) = progress.nextEvent() else { return nil }
             return WatchEvent(version: version, changes: changes, position: position)
         }

@@ -252,9 +252,10 @@ extension Dispatch {
         complete(slot, .success(answer))
     }
 
-    /// Fails a prepare whose time the tablet has refused, so that ``TransactionAttempt`` can renew
-    /// the session of all prepares. Returns false for other calls, and if a copy may have run.
-    private mutating func failPrepare(_ slot: Int) -> Bool {
+    /// Fails a prepare whose session is of no use, so that ``TransactionAttempt`` can renew the
+    /// session of all prepares. Returns false for other calls, and if a copy may have run.
+    @discardableResult
+    mutating func failPrepare(_ slot: Int) -> Bool {
         guard pending[slot].attempts.outcome == .notApplied,
             case .write(.step(.prepare)) = pending[slot].call.work
         else { return false }

@@ -42,10 +42,14 @@ extension Dispatch {
         nextDoubt = .zero
         nextRefresh = now
         wakeNoLater(than: now)
-        // The former cluster may have run these writes, and the partner cannot know (Rule B10).
-        for slot in 0..<pending.capacity
-        where pending.isUsed(slot) && pending[slot].attempts.outcome == .unknown {
-            abandon(slot, .unavailable, problem)
+        for slot in 0..<pending.capacity where pending.isUsed(slot) {
+            if pending[slot].attempts.outcome == .unknown {
+                // The former cluster may have run it, and the partner cannot know (Rule B10).
+                abandon(slot, .unavailable, problem)
+            } else {
+                // Votes of two clusters commit nothing, so the transaction begins anew.
+                failPrepare(slot)
+            }
         }
     }
 }

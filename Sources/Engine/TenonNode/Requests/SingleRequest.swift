@@ -55,7 +55,12 @@ struct SingleRequest: Arrival {
     }
 
     mutating func check(_ side: SideCheck, _ requests: ClientRequests) throws(Stop) {
-        mark = side.isPrimary ? nil : requests.cluster.directory.standby?.readAt
+        // After a recovery, the tablets may lack writes below the mark.
+        if !side.isPrimary, let progress = requests.cluster.directory.standby,
+            progress.epoch == request.header.epoch
+        {
+            mark = progress.readAt
+        }
         let time = requests.loop.clock.time
         guard let answer = side.answer(to: &request, readAt: mark ?? .zero, at: time) else {
             return

@@ -38,12 +38,13 @@ package final class SideCheck: Sendable {
         if request.header.trace.isReplay { return refusalOfReplay(request, at: time) }
         if isPrimary { return answerOfPrimary(to: request, at: time) }
         guard pairing.role == .standby else { return .refusal(notPrimary(to: request.body)) }
-        if request.body.namedVersion?.isMark == true, request.body.readsValues { return nil }
-        guard request.body.staleness == .any, request.body.readsValues,
-            request.body.namedVersion == nil
-        else { return .refusal(notPrimary(to: request.body)) }
+        let named = request.body.namedVersion
+        guard request.body.readsValues, named?.isMark ?? (request.body.staleness == .any) else {
+            return .refusal(notPrimary(to: request.body))
+        }
         guard readAt > .zero else { return .refusal(Self.firstCopyRuns) }
-        return isPlanted(.standbyShowsPartialRound) ? nil : Self.pin(&request, to: readAt)
+        guard named == nil, !isPlanted(.standbyShowsPartialRound) else { return nil }
+        return Self.pin(&request, to: readAt)
     }
 
     // MARK: The primary

@@ -19,7 +19,7 @@ enum EpochHeader {
         }
     }
 
-    /// Refuses a request whose client knows a newer epoch than `own`.
+    /// Refuses a request whose client knows a newer epoch than `own`, or has missed a promotion.
     static func check(_ known: Epoch, against own: Epoch?) throws(Response) {
         guard let own else { throw .starting }
         guard known <= own else {
@@ -27,6 +27,13 @@ enum EpochHeader {
                 .serviceUnavailable, error: "unavailable",
                 "a recovery or a promotion has ended epoch \(own) of this node: ask a node of "
                     + "epoch \(known)")
+        }
+        // The request may repeat a write that the old primary has run (Rule B10).
+        guard own.rawValue >> 32 <= max(known.rawValue >> 32, 1) else {
+            throw Response(
+                .serviceUnavailable, error: "unavailable",
+                "this cluster was promoted to epoch \(own): name it in \(name), but repeat no write "
+                    + "with an unknown outcome")
         }
     }
 }

@@ -106,6 +106,11 @@ package struct PairState: Sendable {
             return behind("the follower has stopped", progress.problem)
         }
         guard progress.readAt > .zero else { return nil }
+        if progress.delay > .zero, progress.wishes.until ?? .zero > Timestamp(time) {
+            return behind(
+                "a promotion has lifted the delay",
+                "finish it, or run `tenon standby switch-over --take-back`")
+        }
         // After a change of roles, the follower has not seen a round of the new primary yet.
         let newest = max(progress.newest, progress.through)
         let isOld = newest.wallTime.later(by: roundAgeMax) < time

@@ -41,7 +41,12 @@ struct PartWriter {
         after = round.idle.start(of: tablet, after: last)
         // A short retention may have ended the overlap. The question costs no page.
         if after != last, try await !hasHistory(of: tablet.keys) { after = last }
-        try await copy(tablet.keys, until: deadline)
+        do {
+            try await copy(tablet.keys, until: deadline)
+        } catch let error as TenonError where error.kind == .historyGone && after != last {
+            // The changes that count still exist, so the next round copies them.
+            throw TenonError(.unavailable, .notApplied, "the history has ended during the copy")
+        }
     }
 
     private func hasHistory(of keys: KeyInterval) async throws -> Bool {

@@ -107,10 +107,10 @@ struct FollowerRun {
         }
         let hasAdvanced = progress.readAt != old
         let isAtEnd = !hasAdvanced || progress.through >= min(limit, newest.through)
+        progress.newest = newest.through
         let state = comparison.state(
             for: progress, of: side, in: backup.target, every: settings.compareEvery, now: now)
         try await report {
-            $0.newest = newest.through
             $0.reached = isAtEnd ? $0.wishes.until : nil
             $0.comparison = state.result ?? $0.comparison
             $0.comparedAt = state.mark

@@ -30,7 +30,13 @@ package struct PairSetup {
                 own.pairing?.partner == other.cluster,
                 "cluster \(own.cluster) has another partner: see `tenon standby remove`")
         }
-        guard second.pairing?.isPaired != true else { return }
+        if let partner = second.pairing, partner.isPaired {
+            // Without a record, the first cluster would begin as a second primary.
+            try Self.require(
+                first.pairing?.isPaired == true || partner.role == .standby,
+                "the cluster in --to is the primary: give it as --endpoints, with a new standby")
+            return
+        }
         try Self.require(
             first.pairing?.role ?? .primary == .primary,
             "the cluster in --endpoints is not the primary: see `tenon standby status`")

@@ -121,16 +121,9 @@ package struct Promotion {
     /// Brings the standby close to the primary, and compares them while the primary serves.
     private mutating func approach(_ old: Side) async throws {
         try await requireReadiness(of: old)
-        try await new.wish { $0.until = .newest }
+        note("comparing both sides")
         do {
-            note("comparing both sides")
-            try await new.awaitFollower { $0.reached == .newest }
-            let comparison = try await new.compare()
-            guard comparison.differences == 0 else {
-                throw BackupError(
-                    .refused,
-                    "\(comparison.keyspace) differs on the standby: run `tenon standby resync`")
-            }
+            try await new.requireEquality()
         } catch {
             try? await new.wish { $0.until = nil }
             throw error
@@ -164,16 +157,19 @@ package struct Promotion {
         guard new.pairing.role == .standby else { return }
         let progress = new.progress
         try await requireTime(near: progress.target)
-        guard version.map({ $0.wallTime >= progress.target.wallTime }) ?? true else {
-            throw BackupError(
-                .refused,
-                "the standby has passed this time: give --at \(progress.target) or later, or "
-                    + "see `tenon restore`")
-        }
+        try Self.require(progress.target, isNotAfter: version)
         guard !stands(at: version), progress.isSilent(at: try await new.client.wallTime()),
             let obstacle = try await new.obstacle()
         else { return }
         throw BackupError(.refused, obstacle + offer)
+    }
+
+    private static func require(_ reached: Timestamp, isNotAfter wanted: Timestamp?) throws {
+        guard let wanted, reached.wallTime > wanted.wallTime else { return }
+        throw BackupError(
+            .refused,
+            "the standby has passed this time: give --at \(reached) or later, or see `tenon restore`"
+        )
     }
 
     /// Opens the writes without the consent of the old primary.
@@ -181,6 +177,8 @@ package struct Promotion {
     /// - Returns: whether the old primary has answered, and is fenced.
     package mutating func force(at version: Timestamp?) async throws -> Bool {
         try await rehearseForce(at: version)
+        // The follower must not pass the version while the partner is silent.
+        if new.pairing.role == .standby, let version { try await new.wish { $0.until = version } }
         var old = try? await Side(partner, beside: new)
         while new.pairing.role != .promoting, new.pairing.role != .primary {
             if new.pairing.role == .standby { try await catchUp(to: version) }
@@ -192,7 +190,16 @@ package struct Promotion {
                 else { throw error }
             }
         }
-        if new.pairing.role == .promoting { try await open() }
+        if new.pairing.role == .promoting {
+            do {
+                // A step that began before the wish may have gone further.
+                try Self.require(new.pairing.takeover?.from ?? .zero, isNotAfter: version)
+            } catch {
+                try await new.take(.cancel(new.pairing.takeover?.answers ?? .zero))
+                throw error
+            }
+            try await open()
+        }
         guard new.pairing.role == .primary else {
             throw BackupError(.refused, "the promotion was taken back")
         }
@@ -224,6 +231,8 @@ package struct Promotion {
             let epoch = new.directory.epoch
             try await new.awaitFollower { $0.reached == until && $0.isWhole(in: epoch) }
         } catch let error as BackupError {
+            // The delay applies again. A wish to stop at a version stays, for the next attempt.
+            if version == nil { try? await new.wish { $0.until = nil } }
             throw BackupError(.refused, error.description + offer)
         }
     }

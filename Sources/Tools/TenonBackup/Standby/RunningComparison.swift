@@ -33,7 +33,9 @@ struct RunningComparison {
         }
         let last = (result ?? progress.comparison)?.beganAt ?? .zero
         let isDue = last < max(progress.wishes.comparison, now.earlier(by: every))
-        if isDue, running == nil, progress.isWhole(in: side.directory.epoch),
+        // After a change of roles, the new primary's backup first has to reach the standby.
+        let isInBackup = progress.through <= progress.newest
+        if isDue, isInBackup, running == nil, progress.isWhole(in: side.directory.epoch),
             failure.map({ .now >= $0.until }) ?? true
         {
             let start = StandbyProgress.Comparison(

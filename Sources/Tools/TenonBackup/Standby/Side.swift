@@ -65,7 +65,7 @@ package struct Side: Sendable {
 
     /// Takes a step. Returns false if the role has changed first, maybe by this very order.
     @discardableResult
-    mutating func take(_ step: Pairing.Step) async throws -> Bool {
+    package mutating func take(_ step: Pairing.Step) async throws -> Bool {
         let stamp = pairing.stamp
         do {
             try await send(.step(step, from: stamp))
@@ -91,7 +91,7 @@ package struct Side: Sendable {
     }
 
     /// Waits until no tablet takes writes, and records a version above all of them.
-    mutating func confirmFence() async throws {
+    package mutating func confirmFence() async throws {
         guard pairing.fencedAt == .zero else { return }
         try await take(.confirmFence(at: awaitTablets()))
     }
@@ -166,6 +166,18 @@ package struct Side: Sendable {
             throw BackupError(.refused, "the cluster is not the standby")
         }
         return result
+    }
+
+    /// Lifts the follower's delay, and throws unless the standby then equals the primary.
+    package mutating func requireEquality() async throws {
+        try await wish { $0.until = .newest }
+        try await awaitFollower { $0.reached == .newest }
+        let comparison = try await compare()
+        guard comparison.differences == 0 else {
+            throw BackupError(
+                .refused,
+                "\(comparison.keyspace) differs on the standby: run `tenon standby resync`")
+        }
     }
 
     /// Lets the follower copy all differences, and waits for the end.

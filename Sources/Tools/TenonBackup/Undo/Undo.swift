@@ -62,6 +62,14 @@ package struct Undo {
         start = min(choice.resumes ?? present, present)
         own.resumed = choice.resumes == nil ? nil : start.next..<present.next
         versions = min(choice.since, until)...until
+        // A follower's writes are parts of rounds, and no commits (Rule B9).
+        let lowest = versions.lowerBound
+        if let gap = directory.pairing?.gaps.last, lowest < gap.upperBound {
+            throw BackupError(
+                .refused,
+                "another cluster was the primary before \(gap.upperBound.text): give a later --since, "
+                    + "or use `tenon restore` with the backup of that cluster")
+        }
         history = try await KeyspaceHistory(
             of: subject, after: versions.lowerBound.previous, in: target)
     }

@@ -51,7 +51,7 @@ struct StaleOptions: ParsableArguments {
             switch age {
             case .newest: ""
             case .within(let milliseconds): "at most \(milliseconds) ms old"
-            case .unknown: "of unknown age: the replica has heard no leader since its start"
+            case .unknown: "of unknown age, as on a standby or after a restart"
             }
         guard !text.isEmpty else { return }
         Console.note("stale: \(text), version \(point.version) of tablet \(point.tablet)")

@@ -97,7 +97,9 @@ extension StateEvidence {
 
     /// A failed drill may have ended before it read the writes back.
     private func recoveryPoint(of record: DrillRecord) -> String {
-        guard record.lost == 0 else { return count(Int(clamping: record.lost), "lost write") }
+        guard record.lost == 0 else {
+            return "the last " + count(Int(clamping: record.lost), "write")
+        }
         return record.hasPassed ? "0" : "not measured"
     }
 

@@ -104,7 +104,7 @@ struct StandbyCommand: AsyncParsableCommand {
                 let own = try await Side(client)
                 var states = [try await own.state()]
                 var absence: String?
-                try await connection.withPartner(of: own) { partner in
+                try await connection.withPartner(of: own, isNeeded: false) { partner in
                     do {
                         states.append(try await Side(partner, beside: own).state())
                     } catch {
@@ -218,9 +218,15 @@ extension ConnectionOptions {
         return other
     }
 
-    /// Runs `body` with a client of the partner, which may be down.
-    func withPartner(of side: Side, _ body: (TenonClient) async throws -> Void) async throws {
-        try await at(side.pairing.partnerEndpoints).withClient(defaultTimeout: .seconds(2), body)
+    /// Runs `body` with a client of the partner.
+    ///
+    /// - Parameter isNeeded: false if the command goes on without the partner, and so waits briefly.
+    func withPartner(of side: Side, isNeeded: Bool, _ body: (TenonClient) async throws -> Void)
+        async throws
+    {
+        let partner = at(side.pairing.partnerEndpoints)
+        guard !isNeeded else { return try await partner.withClient(body) }
+        try await partner.withClient(defaultTimeout: .seconds(2), body)
     }
 
     /// Runs `body` with the standby: the named cluster, or else its partner.
@@ -228,7 +234,7 @@ extension ConnectionOptions {
         try await withClient { client in
             var own = try await Side(client)
             guard own.pairing.role != .standby else { return try await body(&own) }
-            try await withPartner(of: own) { partner in
+            try await withPartner(of: own, isNeeded: true) { partner in
                 var other = try await Side(partner, beside: own)
                 guard other.pairing.role == .standby else {
                     throw InputError("no cluster is the standby: see `tenon standby status`")

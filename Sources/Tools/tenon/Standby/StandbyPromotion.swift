@@ -31,7 +31,7 @@ extension StandbyCommand {
         }
 
         func run() async throws {
-            try await options.run(needsApproval: !takeBack) { promotion in
+            try await options.run(needsApproval: !takeBack, needsPartner: true) { promotion in
                 guard !takeBack else {
                     guard try await promotion.takeBack() else {
                         throw InputError(
@@ -78,7 +78,7 @@ extension StandbyCommand {
         }
 
         func run() async throws {
-            try await options.run(needsApproval: true) { promotion in
+            try await options.run(needsApproval: true, needsPartner: false) { promotion in
                 guard !options.dryRun else {
                     try await promotion.rehearseForce(at: at?.version)
                     guard promotion.new.pairing.role == .standby else { return nil }
@@ -103,7 +103,9 @@ struct PromotionOptions: ParsableArguments {
     @OptionGroup var output: Output
 
     /// - Parameter body: returns the last line of the result.
-    func run(needsApproval: Bool, _ body: (inout Promotion) async throws -> String?) async throws {
+    func run(
+        needsApproval: Bool, needsPartner: Bool, _ body: (inout Promotion) async throws -> String?
+    ) async throws {
         try Serve.plantRequestedFault()
         let connection = connection.at(to)
         try await connection.withClient { client in
@@ -111,7 +113,7 @@ struct PromotionOptions: ParsableArguments {
             if needsApproval, new.pairing.role != .primary, new.pairing.role != .promoting {
                 try await connection.requireApproval(of: GuardedAction(.promote), client)
             }
-            try await connection.withPartner(of: new) { partner in
+            try await connection.withPartner(of: new, isNeeded: needsPartner) { partner in
                 var promotion = Promotion(of: new, partner: partner, note: Console.note)
                 do {
                     let line = try await body(&promotion)

@@ -25,6 +25,7 @@ struct RoleExchange {
 
     /// The time without a primary after which a change is taken back.
     private static let patience = Duration.seconds(30)
+    private static let interference = InputError("another command has changed the roles")
 
     private let drill: RecoveryDrill
     private let pair: DrilledPair
@@ -81,12 +82,7 @@ struct RoleExchange {
     private func force() async throws -> Range<Timestamp> {
         var new = try await Side(pair.standby)
         drill.settings.progress("comparing both sides")
-        try await new.wish { $0.until = .newest }
-        try await new.awaitFollower { $0.reached == .newest }
-        let comparison = try await new.compare()
-        guard comparison.differences == 0 else {
-            throw InputError("\(comparison.keyspace) differs: run `tenon standby resync`")
-        }
+        try await new.requireEquality()
         // A comparison ends just after a round, when the window is at its smallest.
         try await Task.sleep(for: .milliseconds(drill.settings.seed % 1_000))
         var old = try await Side(pair.primary, beside: new)
@@ -94,46 +90,23 @@ struct RoleExchange {
         let saved = max(new.progress.newest, new.progress.through)
         drill.settings.progress("stopping the writes")
         let end = ContinuousClock.now + Self.patience
-        try await take(.yield, &old)
-        try await take(.confirmFence(at: lastVersion(of: &old)), &old)
+        // After a cancellation, an order could overtake its own reversal.
+        old = try await Task { [old] in
+            var side = old
+            guard try await side.take(.yield) else { throw Self.interference }
+            try await side.confirmFence()
+            return side
+        }.value
         let fence = old.pairing
         drill.settings.progress("waiting for the last round")
         try await new.awaitFollower(until: end) { $0.through >= fence.fencedAt }
         try await old.refresh()
         guard old.pairing.stamp == fence.stamp, new.progress.through >= fence.fencedAt else {
-            throw InputError("another command has changed the roles")
+            throw Self.interference
         }
         var promotion = try await change(to: pair.standby, from: pair.primary)
         _ = try await promotion.force(at: nil)
         return min(saved, fence.fencedAt).next..<fence.fencedAt.next
-    }
-
-    private func take(_ step: Pairing.Step, _ side: inout Side) async throws {
-        let order = DirectoryOrder.standby(.step(step, from: side.pairing.stamp))
-        // After a cancellation, the order could overtake its own reversal.
-        let version = try await Task { [client = side.client] in try await client.direct(order) }
-            .value
-        try await side.refresh(notBefore: version)
-    }
-
-    /// Waits until all tablets refuse writes, and returns a version above their last ones.
-    private func lastVersion(of old: inout Side) async throws -> Timestamp {
-        let (client, floor) = (old.client, old.pairing.floor)
-        let version = try await Polling.value(within: Self.patience) { () -> Timestamp? in
-            try await old.refresh()
-            let tablets = old.directory.keyspaces.filter { !$0.id.isSystem && !$0.isDropped }
-                .map { old.directory.tablets(of: $0.id) }
-            let pages = try await Array(tablets.joined()).map(width: 256) {
-                try await client.backupPage(
-                    BackupRequest(.present, of: $0.keys, after: nil, through: .zero),
-                    of: $0.keyspace)
-            }
-            let isFenced = pages.allSatisfy { $0.next == nil && $0.rulesFloor >= floor }
-            return isFenced && !tablets.contains(where: \.isEmpty)
-                ? pages.map(\.present).max() : nil
-        }
-        guard let version else { throw InputError("a tablet does not stop: see `tenon status`") }
-        return version
     }
 
     /// Makes the old primary the standby, unless this would replace a write that only it has.
