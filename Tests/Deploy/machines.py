@@ -2,6 +2,7 @@
 
 Each machine is a container on an overlay of .build-deploy/debian, with a network namespace and a
 control group of its own. All of them end with the test, also if it is killed.
+/mnt/shared stands for a file server.
 """
 
 import contextlib
@@ -31,6 +32,7 @@ BOOT = """
     mount -t overlay -o "lowerdir=$DEBIAN,upperdir=disk,workdir=work" overlay root
     exec systemd-nspawn --quiet --boot --register=no --keep-unit --console=passive \
         --link-journal=no --resolv-conf=off --timezone=off --directory root \
+        --bind="$SHARED:/mnt/shared" \
         --system-call-filter="adjtimex clock_adjtime" \
         --network-namespace-path="$NETWORK" systemd.mask=timers.target
 """
@@ -63,7 +65,9 @@ class Machine:
         for group in self.groups:
             group.mkdir()
         namespace = f"/run/netns/{self.network.prefix}{self.name}"
-        variables = {"DEBIAN": str(WORK / "debian"), "NETWORK": namespace}
+        shared = self.network.folder / "shared"
+        shared.mkdir(exist_ok=True)
+        variables = {"DEBIAN": str(WORK / "debian"), "NETWORK": namespace, "SHARED": str(shared)}
         with (self.folder / "console.log").open("w") as log:
             self.container = subprocess.Popen(
                 ["unshare", "--mount", "sh", "-ec", BOOT, "boot", *self.groups], cwd=self.folder,
@@ -138,15 +142,16 @@ class Site:
         return self.machines[name]
 
     def hosts(self):
-        return [self[host["name"]] for host in self.file["hosts"]]
+        standby = self.file.get("standby", {"hosts": []})
+        return [self[host["name"]] for host in self.file["hosts"] + standby["hosts"]]
 
-    def add(self, name, place, **fields):
-        """Boots a machine at CITY/DC, and adds it to the topology."""
+    def add(self, name, place, section=None, **fields):
+        """Boots a machine at CITY/DC, and adds it to the topology, or to its `section`."""
         city, dc = place.split("/")
         self.machines[name] = Machine(self.network, name, city)
         self.provide(name)
         host = {"name": name, "address": self[name].address, "city": city, "dc": dc}
-        self.file["hosts"].append(host | fields)
+        (section or self.file)["hosts"].append(host | fields)
 
     def drop(self, name):
         self.file["hosts"] = [host for host in self.file["hosts"] if host["name"] != name]

@@ -27,6 +27,11 @@ ALL_FEATURES = {
     "backup": {"to": "s3://bank/main", "host": "h5", "endpoint": "https://s3.example"},
     "gateway": {"hosts": ["h2", "h3"]},
     "monitor": {"host": "h5", "alertmanagers": ["10.0.9.1:9093"]},
+    "standby": {
+        "hosts": [{"name": "s1", "address": "10.1.0.1", "city": "wuhan", "dc": "wh1", "nodes": 3}],
+        "backup": {"to": "/mnt/shared/standby", "host": "s1", "shared": True},
+        "delay": "1h",
+    },
 }
 
 
@@ -50,12 +55,12 @@ class Files(unittest.TestCase):
         example = json.loads((ROOT / "deploy/topologies/production.json").read_text())
         # The example has its backup in a folder.
         hosts = [self.render(example, "example") / "hosts/h5"]
-        hosts += (self.render(ALL_FEATURES) / "hosts").iterdir()
+        hosts += self.render(ALL_FEATURES).glob("**/hosts/*")
         for number, host in enumerate(hosts):
             shutil.copytree(host / "systemd", units / str(number))
             shutil.copy(packaged / "tenon.service", units / str(number) / "tenon@.service")
-            for name in "tenon-backup.service", "tenon-gateway.service":
-                shutil.copy(packaged / name, units / str(number))
+            for service in packaged.glob("tenon-*.service"):
+                shutil.copy(service, units / str(number))
         shutil.copy(ROOT / "deploy/ansible/roles/tenon/files/tenon-prometheus.service", units / "0")
         # systemd looks for the programs, which this machine may lack.
         for file in [*units.glob("*/*.service"), *units.glob("*/*.d/*.conf")]:
@@ -87,6 +92,7 @@ class Files(unittest.TestCase):
         inventory = self.render(ALL_FEATURES) / "inventory.json"
         listed = json.loads(self.ansible("ansible-inventory", "--list", "-i", inventory).stdout)
         self.assertEqual(listed["tenon"]["hosts"], ["h1", "h2", "h3", "h4", "h5"])
+        self.assertEqual(listed["tenon_standby"]["hosts"], ["s1"])
 
     def test_only_a_lifted_rule_lets_the_role_continue_after_a_failed_apply(self) -> None:
         program, play = self.folder / "tenon", self.folder / "play.json"

@@ -57,15 +57,15 @@ class SiteTest(unittest.TestCase):
         self.assertEqual(writer.finish(), 0)
         print(f"\n{len(writer.writes)} writes are acknowledged, {len(writer.errors)} have failed")
 
-    def ask_prometheus(self, path):
+    def ask_prometheus(self, path, host):
         fetch = "import sys, urllib.request as u; print(u.urlopen(sys.argv[1]).read().decode())"
-        answer = self.site["h4"].run(f"python3 -c '{fetch}' http://127.0.0.1:9099/api/v1/{path}")
+        answer = self.site[host].run(f"python3 -c '{fetch}' http://127.0.0.1:9099/api/v1/{path}")
         return json.loads(answer)["data"]
 
-    def await_scrapes(self, nodes, gateways=0):
+    def await_scrapes(self, nodes, gateways=0, host="h4"):
         def is_complete():
-            targets = self.ask_prometheus("targets")["activeTargets"]
-            ready = self.ask_prometheus("query?query=tenon_ready==1")["result"]
+            targets = self.ask_prometheus("targets", host)["activeTargets"]
+            ready = self.ask_prometheus("query?query=tenon_ready==1", host)["result"]
             is_up = [target["health"] for target in targets] == ["up"] * (nodes + gateways)
             wanted = {target["labels"]["instance"] for target in targets}
             return is_up and len({row["metric"]["instance"] for row in ready} & wanted) == nodes
@@ -96,7 +96,7 @@ class NewCluster(SiteTest):
         self.assert_healthy(*names)
         self.assertIn("100 % encrypted", site.tenon("key status --certs tenon-deploy/ca/keys"))
         self.await_scrapes(5)
-        self.assertIn("TenonBackupOld", json.dumps(self.ask_prometheus("rules")))
+        self.assertIn("TenonBackupOld", json.dumps(self.ask_prometheus("rules", "h4")))
         self.assert_only_ports(site["h4"], {22, 7501, 7601})
         self.assert_idle(PACKAGE)
         self.assert_secrets_are_safe()

@@ -40,9 +40,11 @@ struct SideTests {
     }
 
     /// Refuses a write, and lets the promoted partner answer. Its tablet 2 is of another keyspace.
-    private static func changeSides(_ stage: inout Stage) throws -> RequestID {
+    private static func changeSides(
+        _ stage: inout Stage, during work: Call.Work = .write(.delete(key: "a", condition: .none))
+    ) throws -> RequestID {
         stage.pass(.milliseconds(100))
-        let write = stage.put("a")
+        let write = stage.submit(work, .key(keyspace: "default", "a"))
         let refusal = Answer.refusal(Refusal(.notPrimary, "standby"))
         try stage.answer(try #require(stage.sent.last), refusal)
         var directory = Stage.directory(leaders: [1, 1])
@@ -65,8 +67,7 @@ struct SideTests {
         return write
     }
 
-    private static func reachesPartner() throws -> Bool {
-        var stage = try settled()
+    private static func reachesPartner(_ stage: inout Stage) throws -> Bool {
         let write = try changeSides(&stage)
         return stage.sent.contains {
             $0.id == write && $0.link == partnerLink && $0.request.header.tablet == TabletID(4)
@@ -74,7 +75,9 @@ struct SideTests {
     }
 
     @Test func `a refused write goes to the promoted partner, by its directory`() throws {
-        #expect(try Self.reachesPartner())
+        var stage = try Self.settled()
+        let isFollowing = try Self.reachesPartner(&stage)
+        #expect(isFollowing)
     }
 
     @Test func `a write without an answer ends as unknown, and never reaches the partner`() throws {
@@ -90,9 +93,7 @@ struct SideTests {
         let part = Transaction(conditions: [], then: [.get(key: "k")])
         let tablets = [2, 3].map { Participant(tablet: TabletID($0), generation: .first) }
         let prepare = Prepare(age: Timestamp(1), participants: tablets, part: part, places: [0])
-        let id = stage.submit(.write(.step(.prepare(prepare))), .key(keyspace: "default", "k"))
-        try stage.answer(try #require(stage.sent.last), .refusal(Refusal(.notPrimary, "standby")))
-        _ = try Self.changeSides(&stage)
+        let id = try Self.changeSides(&stage, during: .write(.step(.prepare(prepare))))
         #expect(stage.error(of: id)?.kind == .sessionExpired)
         #expect(!stage.sent.contains { $0.id == id && $0.link == Self.partnerLink })
     }
@@ -117,8 +118,9 @@ struct SideTests {
     #if PLANTED_FAULTS
         @Test func `a client that keeps the lower term is found`() async {
             await #expect(processExitsWith: .success) {
+                var stage = try SideTests.settled()
                 unsafe plantedFault = .lowerTermKept
-                let isFollowing = try SideTests.reachesPartner()
+                let isFollowing = try SideTests.reachesPartner(&stage)
                 precondition(!isFollowing, "the fault has no effect")
             }
         }

@@ -51,7 +51,7 @@ import Testing
         )
         waiter.arrivedAt = start
         for deadline in [TimeSpan.seconds(1)] + Array(repeating: .seconds(60), count: count) {
-            let read = PendingRead(waiter, .lifetime("a"), .none, start + deadline)
+            let read = PendingRead(waiter, .lifetime("a", at: nil), .none, start + deadline)
             watches.add(read, for: .everything)
         }
         // Each visited watch is taken.

@@ -15,3 +15,27 @@
     ansible_pipelining: true
   roles:
     - tenon
+
+# Without a standby, the next plays have no hosts.
+- name: Deploy the standby
+  hosts: "{{ 'tenon_standby' if 'tenon_standby' in groups | default({}) else '!all' }}"
+  become: true
+  gather_facts: false
+  any_errors_fatal: true
+  vars:
+    ansible_pipelining: true
+  roles:
+    - tenon
+
+- name: Pair the clusters, and start their services
+  hosts: "{{ 'tenon:tenon_standby' if 'tenon_standby' in groups | default({}) else '!all' }}"
+  become: true
+  gather_facts: false
+  any_errors_fatal: true
+  vars:
+    ansible_pipelining: true
+  tasks:
+    - name: Finish both clusters
+      ansible.builtin.import_role:
+        name: tenon
+        tasks_from: finish

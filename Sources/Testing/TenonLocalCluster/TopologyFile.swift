@@ -72,6 +72,13 @@ package struct TopologyFile: Codable, Hashable, Sendable {
         } catch {
             throw .badFile(path: path, reason: "not JSON: \(error)")
         }
+        if !isOnlyPlan, (try? json.object(of: ["standby"]))?.known["standby"] != nil {
+            throw .badFile(
+                path: path,
+                reason:
+                    "\"standby\" is only for `tenon deploy`: for a pair on this machine, remove "
+                    + "the section, and give --standby")
+        }
         var reader = TopologyReader()
         let file = Result { () throws(JSONError) in try reader.topology(in: json, nodes: nodes) }
         for field in reader.ignored where nodes == nil { warn("\(path): \(field)") }

@@ -55,17 +55,22 @@ package struct Convergence {
     private let cluster: Cluster
     private let consent: Consent
     private let history: DeploymentHistory
+    private let isPrimary: Bool
 
     package init(
         _ deployment: Deployment, in folder: DeploymentFolder, _ cluster: Cluster,
         _ consent: Consent
     ) throws(SecurityError) {
         (self.deployment, self.folder, self.cluster, self.consent) = (
-            deployment, folder, cluster, consent
+            deployment, folder[deployment.side], cluster, consent
         )
-        history = try DeploymentHistory(in: folder)
+        history = try DeploymentHistory(in: self.folder)
+        isPrimary = cluster.isPrimary(as: deployment, in: folder)
         try checkConsent()
-        for person in Principal.persons(of: deployment) { planRights(of: person) }
+        notePair()
+        for person in Principal.persons(of: deployment) where hasOwnRights {
+            planRights(of: person)
+        }
         for node in deployment.nodes {
             try planVacancy(for: node)
             planMembership(of: node)
@@ -75,13 +80,7 @@ package struct Convergence {
         planEncryption()
         guard !consent.isForRestore else { return }
         for keyspace in deployment.keyspaces { plan(keyspace) }
-        for client in Principal.builtIn(of: deployment) { planRights(of: client) }
-        let admin = AccessRules.firstPrincipal
-        if !deployment.persons.isEmpty,
-            cluster.rules.grants.contains(where: { $0.principal == admin })
-        {
-            commands.append(["access", "revoke", admin])
-        }
+        if hasOwnRights { planServices() }
         planRemovals()
         guard !consent.removals.isEmpty else { return }
         try deployment.kubernetes?.requireBalance(
@@ -94,13 +93,28 @@ package struct Convergence {
         return changesCluster || command.last == "--consent" ? .operator : .security
     }
 
+    /// Whether the cluster takes changes of rights. A standby gets them from its primary.
+    private var hasOwnRights: Bool { isPrimary || !cluster.isPaired }
+
+    private mutating func notePair() {
+        guard let pairing = cluster.directory.pairing, pairing.isPaired else { return }
+        if deployment.partner == nil {
+            notes.append("the file lacks the cluster's partner at \(pairing.partnerEndpoints)")
+        }
+        guard !isPrimary else { return }
+        notes.append(
+            "the cluster of \(deployment.nodes[0].name) has the role \(pairing.role.name): "
+                + "keyspaces and rights change only on the primary")
+    }
+
     private func isNamed(_ node: String, in names: [String]) -> Bool {
         names.contains(node) || history.host(ofNode: node).map(names.contains) == true
     }
 
     private func checkConsent() throws(SecurityError) {
+        let nodes = deployment.clusters.flatMap(\.nodes)
         for name in consent.replacements
-        where !deployment.nodes.contains(where: { isNamed($0.name, in: [name]) }) {
+        where !nodes.contains(where: { [$0.name, $0.host.name].contains(name) }) {
             throw SecurityError("\(name) cannot be replaced: the file has no such node or host")
         }
         for name in consent.removals where deployment.nodes.contains(where: { $0.name == name }) {
@@ -186,16 +200,38 @@ package struct Convergence {
 
     private mutating func plan(_ keyspace: Deployment.Keyspace) {
         let name = keyspace.name
+        // The follower brings all but the placement, and a future standby must stay empty.
+        guard
+            isPrimary
+                || cluster.directory.pairing?.role == .standby
+                    && !keyspace.placement.options.isEmpty
+        else { return }
+        let (options, settings) =
+            isPrimary ? (keyspace.options, keyspace.settings) : keyspace.placement
         guard let present = cluster.directory.keyspace(named: name) else {
             return commands.append(["keyspace", "create", name] + keyspace.options)
         }
         guard present.lift == nil else { return lifted.append(name) }
-        guard !keyspace.options.isEmpty else { return }
+        guard !options.isEmpty else { return }
         // If the directory would refuse the change, the command gives the reason.
         let wanted = try? cluster.directory.rehearsing(
-            .alterKeyspace(name: name, keyspace.settings))
+            .alterKeyspace(name: name, settings))
         if wanted?.keyspace(named: name) != present {
-            commands.append(["keyspace", "alter", name] + keyspace.options)
+            commands.append(["keyspace", "alter", name] + options)
+        }
+    }
+
+    private mutating func planServices() {
+        // The role of the gateways names their keyspace.
+        for client in Principal.builtIn(of: deployment)
+        where isPrimary || client.name != Principal.gateway {
+            planRights(of: client)
+        }
+        let admin = AccessRules.firstPrincipal
+        if !deployment.persons.isEmpty,
+            cluster.rules.grants.contains(where: { $0.principal == admin })
+        {
+            commands.append(["access", "revoke", admin])
         }
     }
 

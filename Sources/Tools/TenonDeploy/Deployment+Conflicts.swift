@@ -20,7 +20,7 @@ extension Deployment {
             try checkPorts(of: host)
             // On Kubernetes, the machines' labels decide the places, and Tenon the addresses.
             for other in hosts[..<place] where kubernetes == nil {
-                try host.checkAddress(against: other)
+                try host.checkAddress(against: other, remedy: "use \"nodes\"")
                 let isDistinct =
                     host.city == other.city
                     ? distinctDatacenters.isSuperset(of: [host.dc, other.dc])
@@ -34,6 +34,21 @@ extension Deployment {
             where JSON.object(host.settings)[name] != JSON.object(other.settings)[name] {
                 throw host.problem(
                     name, "differs from that of \(other.name): move it to the file's \"settings\"")
+            }
+        }
+    }
+
+    /// Refuses a machine or a name that both clusters of a pair have. They share one inventory.
+    func checkHosts(against standby: Deployment) throws(JSONError) {
+        func names(in cluster: Deployment) -> [String] {
+            (cluster.hosts.map(\.name) + cluster.nodes.map(\.name)).map { $0.lowercased() }
+        }
+        if let name = names(in: standby).first(where: Set(names(in: self)).contains) {
+            throw JSONError("both clusters have a host or a node \(name): rename one host")
+        }
+        for host in standby.hosts {
+            for other in hosts {
+                try host.checkAddress(against: other, remedy: "give the standby its own hosts")
             }
         }
     }
@@ -66,9 +81,9 @@ extension Deployment.Host {
         JSONError("\"\(field)\" of host \(name) \(text)")
     }
 
-    fileprivate func checkAddress(against other: Self) throws(JSONError) {
+    fileprivate func checkAddress(against other: Self, remedy: String) throws(JSONError) {
         if machine == other.machine {
-            throw problem("address", "is also that of \(other.name): use \"nodes\"")
+            throw problem("address", "is also that of \(other.name): \(remedy)")
         }
         guard machine.isLoopback != other.machine.isLoopback else { return }
         let (local, remote) = machine.isLoopback ? (self, other) : (other, self)

@@ -10,6 +10,10 @@ extension Deployment {
     ///
     /// - Throws: if the nodes cannot keep the policy of a keyspace.
     package func survival() throws(JSONError) -> TopologyCheck {
+        try side == .first ? plannedSurvival() : DeploymentReader.inStandby(plannedSurvival)
+    }
+
+    private func plannedSurvival() throws(JSONError) -> TopologyCheck {
         var directory = Directory(nodes: members, keyspaces: [], tablets: [])
         directory.logic = ClusterLogic(.newest)
         let standard = Keyspace(name: "default", options: [], settings: KeyspaceSettings())

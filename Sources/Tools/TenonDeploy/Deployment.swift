@@ -48,6 +48,11 @@ package struct Deployment: Sendable {
         /// The options of `tenon keyspace create`.
         let options: [String]
         package let settings: KeyspaceSettings
+        /// The options that each cluster of a pair chooses for itself, and their settings.
+        var placement: (options: [String], settings: KeyspaceSettings) = ([], KeyspaceSettings())
+
+        /// The options that a standby gets from its primary.
+        var mirroredOptions: [String] { options.filter { !placement.options.contains($0) } }
     }
 
     /// The source of the nodes' master keys.
@@ -68,8 +73,18 @@ package struct Deployment: Sendable {
         var options: [String]
         /// The variables that name an S3 store.
         var environment: [(name: String, value: String)] = []
+        var rpo: TimeSpan?
+        var keep: TimeSpan = .zero
+        /// Whether ``keep`` is the default of a pair, which is shorter than that of a single cluster.
+        var hasShortDefault: Bool = false
+        /// Whether the location is a folder or a loopback address, which other hosts may not see.
+        var isLocal: Bool = false
+        /// Whether the file confirms that the partner's follower sees such a location.
+        var isShared: Bool = false
 
         var isInS3: Bool { location.hasPrefix("s3://") }
+        /// The endpoint of the S3 store; nil for a folder and for AWS.
+        var store: String? { environment.first { $0.name == "AWS_ENDPOINT_URL" }?.value }
     }
 
     struct Gateway: Sendable {
@@ -101,6 +116,11 @@ package struct Deployment: Sendable {
     var monitor: Monitor = Monitor()
     /// Nil for a cluster on hosts.
     var kubernetes: Kubernetes?
+    package var side: Side = .first
+    /// The value of `tenon standby run --delay`, for the cluster that is the standby at the time.
+    var delay: String?
+    /// The storage of ``partner``, with at most one element.
+    var partners: [Deployment] = []
 
     /// All nodes. The first node of a host has the host's name, so a further one renames none.
     package var nodes: [Node] {
@@ -156,13 +176,15 @@ package struct Deployment: Sendable {
             header: ["city", "dc", "nodes"], rows: rows.sorted { $0.lexicographicallyPrecedes($1) })
     }
 
-    /// The choices of the file that an operator should know about.
-    package var warnings: [String] {
+    /// The choices for this cluster that an operator should know about.
+    var ownWarnings: [String] {
         var warnings: [String] = []
         if masterKey == .none { warnings.append("disks and backups are not encrypted") }
         if persons.isEmpty { warnings.append("admin has all duties: give \"persons\"") }
         if backup == nil { warnings.append("there is no backup") }
-        if let backup, !backup.isInS3, nodes.contains(where: { $0.host.name == backup.host }) {
+        if let backup, !backup.isInS3, !backup.isShared,
+            nodes.contains(where: { $0.host.name == backup.host })
+        {
             warnings.append(
                 "the backup is on \(backup.host), beside a node: mount other storage at "
                     + "\(backup.location), or use S3")

@@ -14,14 +14,30 @@ package import TenonSecurity
 ///     inventory.json   for Ansible
 ///     manifests.json   for kubectl, with all keys of the pods; pods.json has their number
 ///     env              the variables for the operator's shell
+///     standby.key      the key with which the followers of a pair open the backups
+///     standby/         the standby's own history.json, cluster-id, hosts/, prometheus/ and env
+///     standby/paired   exists once the clusters have been a pair
 package struct DeploymentFolder: Sendable {
-    /// The absolute path.
-    package let path: String
+    /// The absolute path of the folder with the files of one cluster.
+    package var path: String { side == .first ? root : root + "/standby" }
 
-    package init(_ path: String) { self.path = URL(fileURLWithPath: path).standardized.path }
+    /// The absolute path of the folder with the files that both clusters of a pair share.
+    private let root: String
+    private var side: Deployment.Side = .first
 
-    package var authority: Authority { Authority(path + "/ca") }
-    package var topology: PrivateFile { file("topology.json") }
+    package init(_ path: String) { root = URL(fileURLWithPath: path).standardized.path }
+
+    /// The folder of one cluster.
+    package subscript(side: Deployment.Side) -> DeploymentFolder {
+        var folder = self
+        folder.side = side
+        return folder
+    }
+
+    package var authority: Authority { Authority(root + "/ca") }
+    package var topology: PrivateFile { self[.first].file("topology.json") }
+    package var pairKey: PrivateFile { self[.first].file("standby.key") }
+    var pairMark: PrivateFile { self[.standby].file("paired") }
     /// The place of a new recovery key, until the operator moves it to a safe place.
     package var recoveryKey: PrivateFile { file("recovery.key") }
     var history: PrivateFile { file("history.json") }
@@ -29,7 +45,7 @@ package struct DeploymentFolder: Sendable {
 
     /// Returns the folder with a client's certificates.
     package func certificates(ofClient name: String) -> CertificateFolder {
-        CertificateFolder("\(path)/ca/\(name)", of: .client)
+        CertificateFolder("\(root)/ca/\(name)", of: .client)
     }
 
     func certificates(of node: Deployment.Node) -> CertificateFolder {
@@ -49,6 +65,14 @@ package struct DeploymentFolder: Sendable {
     func file(_ name: String) -> PrivateFile {
         let parts = name.split(separator: "/").map(String.init)
         return PrivateFile(parts.last ?? "", in: ([path] + parts.dropLast()).joined(separator: "/"))
+    }
+
+    /// Returns the path of one of this cluster's files, relative to the shared folder.
+    func sharedName(of name: String) -> String { side == .first ? name : "standby/" + name }
+
+    /// Records that the pair has begun.
+    package func markPaired() throws(SecurityError) {
+        if !pairMark.exists { try pairMark.write(Bytes()) }
     }
 
     /// Records the cluster at the first contact, and afterwards refuses any other one.

@@ -17,25 +17,19 @@ extension DeploymentReader {
         let place = deployment.kubernetes == nil ? "host" : "claim"
         let section = try Section(
             json, "\"backup\"",
-            of: ["to", place, "every", "keep", "endpoint", "region", "allowHTTP"])
+            of: ["to", place, "every", "rpo", "keep", "endpoint", "region", "allowHTTP", "shared"])
         var backup = try Deployment.Backup(
             location: section.required("to", .location),
             host: hosts("host", in: section).first ?? deployment.hosts[0].name, options: [])
-        for (name, standard, most) in [("every", "60s", "10m"), ("keep", "30d", "36500d")] {
-            let text = try section.text(name, .word) ?? standard
-            guard let span = TimeSpan(text: text), span > .zero,
-                span <= TimeSpan(text: most) ?? span
-            else {
-                throw section.problem(name, "must be a time such as \(standard), up to \(most)")
-            }
-            backup.options.append("--\(name)=\(text)")
-        }
+        try takeTimes(of: &backup, section)
         for (name, variable) in [("endpoint", "AWS_ENDPOINT_URL"), ("region", "AWS_REGION")] {
             guard let value = try section.text(name, .word) else { continue }
             guard backup.isInS3 else { throw section.problem(name, "needs a backup in S3") }
             backup.environment.append((variable, value))
         }
         if try allowsHTTP(section) { backup.environment.append(("AWS_ALLOW_HTTP", "true")) }
+        backup.isLocal = !backup.isInS3 || backup.store.map(Self.isLoopback) == true
+        backup.isShared = try section.fields["shared"]?.flag() ?? false
         if deployment.kubernetes != nil {
             backup.host = Kubernetes.backup
             try takeClaim(of: backup, section)
@@ -45,13 +39,44 @@ extension DeploymentReader {
         deployment.backup = backup
     }
 
+    /// Reads the time between the rounds, and the time for which they stay.
+    private func takeTimes(of backup: inout Deployment.Backup, _ section: Section) throws(JSONError)
+    {
+        // A standby reports a backup whose newest round is five minutes old.
+        let every = try section.time("every", like: "60s", to: isPair ? "2m" : "10m")
+        var rpo = try section.time("rpo", like: "60s", from: "5s", to: isPair ? "10m" : "50m")
+        guard every == nil || rpo == nil else {
+            throw section.problem("rpo", "sets the time between the rounds: remove \"every\"")
+        }
+        var keep = try section.time("keep", like: "30d", to: "36500d")
+        if isPair, every == nil, rpo == nil {
+            // Rounds of a second need a full backup every two hours.
+            rpo = ("5s", .seconds(5))
+            backup.hasShortDefault = keep == nil
+            keep = keep ?? ("24h", .days(1))
+        }
+        backup.rpo = rpo?.span
+        backup.keep = keep?.span ?? .days(30)
+        backup.options = [
+            rpo.map { "--rpo=\($0.text)" } ?? "--every=\(every?.text ?? "60s")",
+            "--keep=\(keep?.text ?? "30d")",
+        ]
+    }
+
+    /// Whether the host of a URL is the machine that uses it.
+    private static func isLoopback(_ url: String) -> Bool {
+        let host = url.trimmingPrefix("http://").trimmingPrefix("https://").prefix {
+            !":/".contains($0)
+        }
+        return NetworkAddress(host: String(host), port: 1).isLoopback
+    }
+
     /// Refuses an endpoint without TLS here, because the agent would refuse it on its host.
     private func allowsHTTP(_ section: Section) throws(JSONError) -> Bool {
         if try section.fields["allowHTTP"]?.flag() == true { return true }
         guard let endpoint = try section.text("endpoint", .word), endpoint.hasPrefix("http://")
         else { return false }
-        let host = endpoint.trimmingPrefix("http://").prefix { !":/".contains($0) }
-        guard NetworkAddress(host: String(host), port: 1).isLoopback else {
+        guard Self.isLoopback(endpoint) else {
             throw section.problem(
                 "endpoint", "has no TLS: use https://, or accept this with \"allowHTTP\": true")
         }
@@ -85,12 +110,14 @@ extension DeploymentReader {
         }
     }
 
-    mutating func takeGateway(_ file: Section) throws(JSONError) {
+    /// - Parameter otherHosts: the hosts of the standby, which can have gateways too.
+    mutating func takeGateway(_ file: Section, otherHosts: [Deployment.Host]) throws(JSONError) {
         guard let json = file.fields["gateway"], !file.isOff("gateway") else { return }
         let place = deployment.kubernetes == nil ? "hosts" : "pods"
         let section = try Section(json, "\"gateway\"", of: [place, "keyspace"])
         let gateway = try Deployment.Gateway(
-            hosts: deployment.kubernetes == nil ? hosts("hosts", in: section) : addPods(section),
+            hosts: deployment.kubernetes == nil
+                ? hosts("hosts", in: section, or: otherHosts) : addPods(section),
             keyspace: section.text("keyspace", .name) ?? "etcd")
         guard !gateway.hosts.isEmpty else { throw section.problem("hosts", "must name a host") }
         // A gateway's keyspace has a single tablet.
@@ -123,13 +150,16 @@ extension DeploymentReader {
         let section = try Section(
             json, "\"monitor\"", of: (isOnHosts ? ["host"] : []) + ["alertmanagers"])
         deployment.monitor.host = try hosts("host", in: section).first ?? deployment.monitor.host
+        guard section.fields["alertmanagers"] != nil else { return }
         deployment.monitor.alertmanagers = try section.texts("alertmanagers", .endpoint)
     }
 
     /// Returns the host that a field names; nil without the field.
-    private func hosts(_ name: String, in section: Section) throws(JSONError) -> [String] {
+    private func hosts(_ name: String, in section: Section, or others: [Deployment.Host] = [])
+        throws(JSONError) -> [String]
+    {
         let names = try section.texts(name, .name)
-        for host in names where !deployment.hosts.contains(where: { $0.name == host }) {
+        for host in names where !(deployment.hosts + others).contains(where: { $0.name == host }) {
             throw section.problem(name, "names \(host), which is not in \"hosts\"")
         }
         guard Set(names).count == names.count, name == "hosts" || names.count <= 1 else {

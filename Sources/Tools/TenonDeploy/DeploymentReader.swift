@@ -11,9 +11,13 @@ package struct DeploymentReader {
     /// The most nodes on one host.
     private static let nodesOfHostMax: Int = 32
     /// The options of `tenon keyspace create` that the file can give.
-    private static let policyOptions: [String] = [
+    private static let policyOptions: [String] =
+        placementOptions + [
+            "retention", "split-above", "split-by-load", "max-rate", "max-bytes", "weight",
+        ]
+    /// The options that a standby does not get from its primary.
+    private static let placementOptions: [String] = [
         "survive", "replicas", "ack", "home", "then", "only-in", "reads", "local-reads-within",
-        "retention", "split-above", "split-by-load", "max-rate", "max-bytes", "weight",
     ]
     /// The settings of `tenon serve` that follow from other fields, or that no deployment may have.
     private static let reservedSettings: Set<String> = [
@@ -21,7 +25,9 @@ package struct DeploymentReader {
         "founding-wait", "locality", "insecure", "node-certs", "http", "master-key",
     ]
 
-    private let parsePolicy: PolicyParser
+    let parsePolicy: PolicyParser
+    /// Whether the file has a standby.
+    var isPair: Bool = false
     /// The parts that have been read.
     var deployment: Deployment = Deployment()
 
@@ -31,7 +37,7 @@ package struct DeploymentReader {
     {
         var reader = DeploymentReader(parsePolicy: parsePolicy)
         try reader.take(JSONFile.parse(written: bytes))
-        for node in reader.deployment.nodes { try NodeSettings.check(node) }
+        for node in reader.deployment.clusters.flatMap(\.nodes) { try NodeSettings.check(node) }
         return reader.deployment
     }
 
@@ -47,10 +53,31 @@ package struct DeploymentReader {
             of: [
                 "hosts", "port", "settings", "keyspaces", "encryption", "backup", "gateway",
                 "monitor", "kubernetes", "persons", "roundTrips", "roundTripBetweenDatacenters",
-                "distinctDatacenters",
+                "distinctDatacenters", "standby",
             ])
+        let standby = try Self.standbySection(of: file)
+        isPair = standby != nil
+        let common = try takeNodes(file, inheriting: [])
+        for item in file.items("keyspaces") { try takeKeyspace(item) }
+        try takeEncryption(file)
+        try takePersons(file)
+        try takeBackup(file)
+        try takeMonitor(file)
+        if let standby {
+            try takePair(standby, in: file, common)
+        } else {
+            try takeGateway(file, otherHosts: [])
+        }
+        try checkConflicts(in: file)
+    }
+
+    /// Reads the hosts or the pods of a cluster, and returns the settings for all its nodes.
+    @discardableResult
+    mutating func takeNodes(_ file: Section, inheriting inherited: [JSON.Member])
+        throws(JSONError) -> [JSON.Member]
+    {
         deployment.port = try file.number("port", in: 1_024...65_000) ?? deployment.port
-        let common = try settings(in: file)
+        let common = try settings(in: file, over: inherited)
         if let json = file.fields["kubernetes"] {
             guard file.fields["hosts"] == nil else {
                 throw file.problem("hosts", "cannot stand beside \"kubernetes\": remove one")
@@ -61,12 +88,10 @@ package struct DeploymentReader {
             for item in try file.fields.required("hosts").items() { try takeHost(item, common) }
         }
         try checkNodes()
-        for item in file.items("keyspaces") { try takeKeyspace(item) }
-        try takeEncryption(file)
-        try takePersons(file)
-        try takeBackup(file)
-        try takeGateway(file)
-        try takeMonitor(file)
+        return common
+    }
+
+    func checkConflicts(in file: Section) throws(JSONError) {
         try deployment.checkConflicts(
             distinctCities: Set(file.items("roundTrips").map(cities)),
             distinctDatacenters: Set(file.texts("distinctDatacenters", .place)))
@@ -91,8 +116,7 @@ package struct DeploymentReader {
             city: section.required("city", .place), dc: section.required("dc", .place))
         host.isWitness = try section.fields["witness"]?.flag() ?? false
         host.data = try dataDirectories(of: name, in: section)
-        let own = try settings(in: section)
-        host.settings = common.filter { each in !own.contains { $0.name == each.name } } + own
+        host.settings = try settings(in: section, over: common)
         if deployment.hosts.contains(where: { $0.name.lowercased() == name.lowercased() }) {
             throw section.problem("name", "stands twice: give each host its own")
         }
@@ -146,8 +170,10 @@ package struct DeploymentReader {
         }
     }
 
-    private func settings(in section: Section) throws(JSONError) -> [JSON.Member] {
-        guard let json = section.fields["settings"] else { return [] }
+    private func settings(in section: Section, over inherited: [JSON.Member]) throws(JSONError)
+        -> [JSON.Member]
+    {
+        guard let json = section.fields["settings"] else { return inherited }
         let given = try Section(json, section.title, of: ServeSetting.all.map(\.name))
         var settings: [JSON.Member] = []
         for setting in ServeSetting.all {
@@ -158,12 +184,12 @@ package struct DeploymentReader {
             }
             settings.append(JSON.Member(name, try setting.value(of: field)))
         }
-        return settings
+        return inherited.filter { each in !settings.contains { $0.name == each.name } } + settings
     }
 
     // MARK: The cluster
 
-    private mutating func takeKeyspace(_ json: JSONField) throws(JSONError) {
+    mutating func takeKeyspace(_ json: JSONField) throws(JSONError) {
         var section = try Section(
             json, "keyspace \(deployment.keyspaces.count + 1)", of: ["name"] + Self.policyOptions)
         let name = try section.fields.required("name").text()
@@ -187,11 +213,18 @@ package struct DeploymentReader {
         try addKeyspace(name, options)
     }
 
+    /// Returns NAME for `--NAME=VALUE`.
+    static func name(ofOption option: String) -> String {
+        String(option.dropFirst(2).prefix { $0 != "=" })
+    }
+
     mutating func addKeyspace(_ name: String, _ options: [String]) throws(JSONError) {
+        let placement = options.filter { Self.placementOptions.contains(Self.name(ofOption: $0)) }
         do {
             deployment.keyspaces.append(
                 Deployment.Keyspace(
-                    name: name, options: options, settings: try parsePolicy(options))
+                    name: name, options: options, settings: try parsePolicy(options),
+                    placement: (placement, try parsePolicy(placement)))
             )
         } catch {
             throw JSONError("keyspace \(name): \(error)")
@@ -203,15 +236,18 @@ package struct DeploymentReader {
         let section = try Section(json, "\"persons\"", of: Principal.personalDuties.map(\.rawValue))
         for duty in Principal.personalDuties {
             let name = try section.required(duty.rawValue, .name)
-            guard !deployment.persons.values.contains(name), !Principal.isReserved(name) else {
+            guard !deployment.persons.values.contains(name), !Principal.isReserved(name),
+                !isPair || name != Principal.follower
+            else {
                 throw section.problem(duty.rawValue, "needs another name than \(name)")
             }
             deployment.persons[duty] = name
         }
     }
 
-    private mutating func takeEncryption(_ file: Section) throws(JSONError) {
-        guard let json = file.fields["encryption"], (try? json.flag()) != true else { return }
+    mutating func takeEncryption(_ file: Section) throws(JSONError) {
+        guard let json = file.fields["encryption"] else { return }
+        guard (try? json.flag()) != true else { return deployment.masterKey = .generated }
         guard !file.isOff("encryption") else { return deployment.masterKey = .none }
         let section = try Section(json, "\"encryption\"", of: ["masterKey"])
         let source = try section.fields.required("masterKey").text()

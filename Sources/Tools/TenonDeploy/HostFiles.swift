@@ -8,8 +8,8 @@ import TenonWire
 /// The units themselves come with the package. These files only add drop-ins, so a new package also
 /// brings its new protections.
 struct HostFiles {
-    private let deployment: Deployment
-    private let history: DeploymentHistory
+    let deployment: Deployment
+    let history: DeploymentHistory
     private let folder: DeploymentFolder
 
     init(_ deployment: Deployment, _ history: DeploymentHistory, _ folder: DeploymentFolder) {
@@ -27,9 +27,12 @@ struct HostFiles {
         }
         for host in deployment.hosts {
             if let backup = backup(on: host) { files.append(dropIn(of: backup, on: host)) }
+            if let backup = partnerBackup(on: host) {
+                files.append(dropIn(following: backup, on: host))
+            }
             if let gateway = gateway(on: host) { files.append(dropIn(of: gateway, on: host)) }
         }
-        return files + [("inventory.json", inventory.fileText)] + common
+        return files + common
     }
 
     /// The files that a cluster on Kubernetes has too.
@@ -39,6 +42,11 @@ struct HostFiles {
 
     private func backup(on host: Deployment.Host) -> Deployment.Backup? {
         deployment.backup?.host == host.name ? deployment.backup : nil
+    }
+
+    /// Returns the backup that the host's follower reads. The follower runs beside the agent.
+    private func partnerBackup(on host: Deployment.Host) -> Deployment.Backup? {
+        backup(on: host) == nil ? nil : deployment.partner?.backup
     }
 
     private func gateway(on host: Deployment.Host) -> Deployment.Gateway? {
@@ -59,14 +67,31 @@ struct HostFiles {
 
     private func dropIn(of backup: Deployment.Backup, on host: Deployment.Host) -> (String, String)
     {
-        let keys = [("AWS_SHARED_CREDENTIALS_FILE", "/etc/tenon-backup/s3-credentials")]
         let options =
             ["--to=" + backup.location, "--locality=city=\(host.city),dc=\(host.dc)"]
             + backup.options
         return dropIn(
             "tenon-backup", on: host, running: "tenon backup run " + options.joined(separator: " "),
             mounted: backup.isInS3 ? nil : backup.location,
-            with: client("tenon-backup", backup.isInS3 ? keys + backup.environment : []))
+            with: client("tenon-backup", of: deployment.endpoints, using: backup))
+    }
+
+    /// The follower does not wait for a mount, because a promotion needs it after the partner's loss.
+    private func dropIn(following backup: Deployment.Backup, on host: Deployment.Host) -> (
+        String, String
+    ) {
+        let options: [String?] = [
+            "--from=" + backup.location,
+            deployment.masterKey == .none ? nil : "--keys=/etc/tenon-standby/standby.key",
+            deployment.delay.map { "--delay=" + $0 },
+        ]
+        // Only the user of the agents can read a backup in a folder.
+        return dropIn(
+            "tenon-standby", on: host,
+            running: "tenon standby run " + options.compactMap(\.self).joined(separator: " "),
+            mounted: nil,
+            with: client("tenon-standby", of: deployment.endpoints, using: backup)
+                + (backup.isInS3 ? [] : ["User=tenon-backup"]))
     }
 
     private func dropIn(of gateway: Deployment.Gateway, on host: Deployment.Host) -> (
@@ -78,13 +103,19 @@ struct HostFiles {
             running: "tenon-gateway serve --keyspace=\(gateway.keyspace) "
                 + "--listen=\(host.listener(port: port)) --advertise=\(host.endpoint(port: port)) "
                 + "--monitor=\(host.listener(port: monitorPort))",
-            mounted: nil, with: client("tenon-gateway", []))
+            mounted: nil, with: client("tenon-gateway", of: deployment.clientEndpoints, using: nil))
     }
 
     /// Returns the lines with the variables of a service that is a client of the cluster.
-    private func client(_ service: String, _ variables: [(String, String)]) -> [String] {
-        ([("TENON_ENDPOINTS", deployment.endpoints), ("TENON_CERTS", "/etc/" + service)] + variables)
-            .map { "Environment=\($0)=\($1)" }
+    private func client(_ service: String, of endpoints: String, using backup: Deployment.Backup?)
+        -> [String]
+    {
+        var variables = [("TENON_ENDPOINTS", endpoints), ("TENON_CERTS", "/etc/" + service)]
+        if let backup, backup.isInS3 {
+            variables.append(("AWS_SHARED_CREDENTIALS_FILE", "/etc/\(service)/s3-credentials"))
+            variables += backup.environment.map { ($0.name, $0.value) }
+        }
+        return variables.map { "Environment=\($0)=\($1)" }
     }
 
     /// - Parameter mounted: the folder that the service writes, and whose mount it waits for.
@@ -108,24 +139,25 @@ struct HostFiles {
 
     private func targets(_ list: [String]) -> JSON { [["targets": .strings(list)]] }
 
-    private var httpEndpoints: [String] {
-        deployment.nodes.map { $0.host.endpoint(port: $0.httpPort) }
+    private func httpEndpoints(of cluster: Deployment) -> [String] {
+        cluster.nodes.map { $0.host.endpoint(port: $0.httpPort) }
     }
 
     /// Returns the jobs of Prometheus, which finds its own files in the folder `certificates`.
+    /// They cover both clusters of a pair, because a lost site takes its Prometheus along.
     func jobs(certificates: String) -> JSON {
         let tls: JSON = [
             "ca_file": .string(certificates + "/ca.pem"),
             "cert_file": .string(certificates + "/client.pem"),
             "key_file": .string(certificates + "/client.key"),
         ]
-        var jobs: [JSON] = [
+        var jobs = deployment.clustersOfFile.map { cluster -> JSON in
             [
-                "job_name": "tenon", "scheme": "https", "tls_config": tls,
-                "static_configs": targets(httpEndpoints),
+                "job_name": cluster.side == .first ? "tenon" : "tenon-standby", "scheme": "https",
+                "tls_config": tls, "static_configs": targets(httpEndpoints(of: cluster)),
             ]
-        ]
-        let gateways = deployment.hosts.filter { gateway(on: $0) != nil }
+        }
+        let gateways = deployment.clustersOfFile.flatMap(\.hosts).filter { gateway(on: $0) != nil }
             .map { $0.endpoint(port: Deployment.Gateway.monitorPort) }
         if !gateways.isEmpty {
             jobs.append(["job_name": "tenon-gateway", "static_configs": targets(gateways)])
@@ -137,11 +169,13 @@ struct HostFiles {
         var rules: [String] = ["/usr/share/tenon/alerts.yml"]
         if deployment.gateway != nil { rules.append("/usr/share/tenon/gateway-alerts.yml") }
         let receivers = deployment.monitor.alertmanagers
+        // Both servers of a pair send equal alerts, which an Alertmanager joins.
+        let console = httpEndpoints(of: deployment.clustersOfFile[0])[0]
         return [
             "global": [
                 "scrape_interval": "5s", "evaluation_interval": "5s",
                 "external_labels": [
-                    "tenon_runbooks": .string("https://\(httpEndpoints[0])/console/runbooks")
+                    "tenon_runbooks": .string("https://\(console)/console/runbooks")
                 ],
             ],
             "rule_files": .strings(rules),
@@ -152,14 +186,15 @@ struct HostFiles {
         ]
     }
 
-    private var inventory: JSON {
+    /// The cluster's group in Ansible's inventory.
+    var group: JSON.Member {
         let hosts = deployment.hosts.map { JSON.Member($0.name, variables(of: $0)) }
-        return [
-            "tenon": [
+        return JSON.Member(
+            deployment.side == .first ? "tenon" : "tenon_standby",
+            [
                 "vars": ["tenon_operator": .string(deployment.principal(with: .operator))],
                 "hosts": .object(hosts),
-            ]
-        ]
+            ])
     }
 
     private func variables(of host: Deployment.Host) -> JSON {
@@ -170,12 +205,14 @@ struct HostFiles {
                 "has_master_key": .bool(deployment.masterKey == .generated),
             ]
         }
-        return [
+        let all: JSON = [
             "ansible_host": .string(host.address), "tenon_nodes": .array(nodes),
             "tenon_backup": .string(backup(on: host)?.location ?? ""),
             "tenon_gateway": .bool(gateway(on: host) != nil),
             "tenon_prometheus": .bool(deployment.monitor.host == host.name),
         ]
+        guard let followed = partnerBackup(on: host) else { return all }
+        return all.adding(["tenon_follower": .string(followed.location)])
     }
 
     private var environment: String {

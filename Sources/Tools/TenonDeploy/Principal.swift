@@ -3,6 +3,7 @@ import TenonWire
 /// A client that a deployment needs, with its rights.
 struct Principal {
     static let backup: String = "backup"
+    static let follower: String = "standby"
     static let gateway: String = "gateway"
     static let prometheus: String = "prometheus"
 
@@ -38,11 +39,15 @@ struct Principal {
         if deployment.backup != nil {
             all.append(Principal(name: backup, duties: [Duty.auditor.rawValue], rule: "* export"))
         }
+        // The record of the pair gives the followers their rights.
+        if deployment.partner != nil { all.append(Principal(name: follower)) }
         if let served = deployment.gateway {
             all.append(
                 Principal(
                     name: gateway, rule: "\(served.keyspace): read,write,export",
-                    hosts: deployment.hosts.filter { served.hosts.contains($0.name) }.map(\.address)
+                    hosts: deployment.clusters.flatMap(\.hosts).filter {
+                        served.hosts.contains($0.name)
+                    }.map(\.address)
                         + (deployment.kubernetes?.gatewayAddresses ?? [])
                 ))
         }

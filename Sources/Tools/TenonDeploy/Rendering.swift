@@ -18,7 +18,6 @@ package struct Rendering {
     private let folder: DeploymentFolder
     private let isDryRun: Bool
     private let time: WallTime
-    private var history: DeploymentHistory
 
     /// Checks the file against the folder, and only then writes.
     ///
@@ -38,9 +37,14 @@ package struct Rendering {
         (self.deployment, self.folder, self.isDryRun, self.time) = (
             deployment, folder, isDryRun, time
         )
-        history = try DeploymentHistory(in: folder)
-        try requireSecrets()
-        try history.take(deployment)
+        try checkStandby()
+        var parts: [HostFiles] = []
+        for cluster in deployment.clusters {
+            var history = try DeploymentHistory(in: folder[cluster.side])
+            try requireSecrets(of: cluster, history)
+            try history.take(cluster)
+            parts.append(HostFiles(cluster, history, folder[cluster.side]))
+        }
         let pods = try deployment.kubernetes.map { kubernetes throws(SecurityError) in
             try PodRecord(
                 kubernetes, nodeCount: deployment.nodes.count, members: members, in: folder)
@@ -50,27 +54,59 @@ package struct Rendering {
         for client in Principal.builtIn(of: deployment) + Principal.persons(of: deployment) {
             try issue(client)
         }
-        for node in deployment.nodes { try writeSecrets(of: node) }
-        // The history follows the keys, so that it never names a key that was not written.
-        try write("history.json", history.json.fileText)
-        let files = HostFiles(deployment, history, folder)
-        for (name, text) in pods == nil ? files.all : files.common { try write(name, text) }
+        for part in parts { try write(part) }
         if let pods, let kubernetes = deployment.kubernetes {
             let manifests = Manifests(
-                deployment: deployment, kubernetes: kubernetes, record: pods, history: history,
+                deployment: deployment, kubernetes: kubernetes, record: pods,
+                history: parts[0].history,
                 folder: folder, isDryRun: isDryRun)
             try write(PodRecord.file, pods.json.fileText)
             try write(Kubernetes.manifests, manifests.list().fileText)
+        } else {
+            try write("inventory.json", JSON.object(parts.map(\.group)).fileText)
         }
-        try copyCertificates(ofClient: Principal.prometheus, to: "prometheus/certs")
         try write("topology.json", Bytes(source))
     }
 
+    /// Refuses to lose sight of a standby, or to shorten a backup for a new one unasked.
+    private func checkStandby() throws(SecurityError) {
+        let standby = folder[.standby]
+        guard deployment.partner != nil || !standby.clusterID.exists else {
+            throw SecurityError(
+                "the file lacks the \"standby\" of \(standby.path): add it again, or end the pair "
+                    + "with `tenon standby remove`, stop the standby's hosts, and move that folder "
+                    + "away")
+        }
+        if deployment.backup?.hasShortDefault == true, folder.clusterID.exists,
+            !standby.history.exists
+        {
+            throw SecurityError(
+                "with a standby, the backup would keep 24h and no longer 30d, and lose its older "
+                    + "rounds: give \"keep\" in the file's \"backup\"")
+        }
+    }
+
+    /// Writes the files of one cluster.
+    private mutating func write(_ files: HostFiles) throws(SecurityError) {
+        let (cluster, own) = (files.deployment, folder[files.deployment.side])
+        for node in cluster.nodes { try writeSecrets(of: node, in: cluster, files.history) }
+        // The history follows the keys, so that it never names a key that was not written.
+        try write(own.sharedName(of: "history.json"), files.history.json.fileText)
+        for (name, text) in cluster.kubernetes == nil ? files.all : files.common {
+            try write(own.sharedName(of: name), text)
+        }
+        try copyCertificates(
+            ofClient: Principal.prometheus, to: own.sharedName(of: "prometheus/certs"))
+    }
+
     /// A new secret in place of a lost one would lock the operator or a node out.
-    private func requireSecrets() throws(SecurityError) {
-        guard folder.clusterID.exists else { return }
-        let keys = deployment.nodes.filter(history.hasGeneratedKey).map(folder.masterKey)
-        let needed = [folder.file("ca/ca.key")] + (deployment.masterKey == .generated ? keys : [])
+    private func requireSecrets(of cluster: Deployment, _ history: DeploymentHistory)
+        throws(SecurityError)
+    {
+        let own = folder[cluster.side]
+        guard own.clusterID.exists else { return }
+        let keys = cluster.nodes.filter(history.hasGeneratedKey).map(own.masterKey)
+        let needed = [folder.file("ca/ca.key")] + (cluster.masterKey == .generated ? keys : [])
         if let lost = needed.first(where: { !$0.exists }) {
             throw SecurityError("\(lost.path) is missing, and the cluster uses it: restore it")
         }
@@ -78,8 +114,10 @@ package struct Rendering {
 
     private mutating func issue(_ client: Principal) throws(SecurityError) {
         let files = folder.certificates(ofClient: client.name)
-        // A retired administrator stays retired.
-        if client.name == AccessRules.firstPrincipal, !files.exists, folder.clusterID.exists {
+        // A retired administrator stays retired, unless a new cluster needs its first grants.
+        if client.name == AccessRules.firstPrincipal, !files.exists,
+            deployment.clusters.allSatisfy({ folder[$0.side].clusterID.exists })
+        {
             return
         }
         if let present = try? files.load().certificate, Set(present.hosts) == Set(client.hosts),
@@ -93,18 +131,23 @@ package struct Rendering {
             for: .client(client.name), in: files.path, hosts: client.hosts, at: time)
     }
 
-    private mutating func writeSecrets(of node: Deployment.Node) throws(SecurityError) {
-        let (name, key) = (DeploymentFolder.name(of: node), folder.masterKey(of: node))
-        if deployment.masterKey == .generated, !key.exists, note(name + "/master.key") {
+    private mutating func writeSecrets(
+        of node: Deployment.Node, in cluster: Deployment, _ history: DeploymentHistory
+    ) throws(SecurityError) {
+        let own = folder[cluster.side]
+        let (name, key) = (
+            own.sharedName(of: DeploymentFolder.name(of: node)), own.masterKey(of: node)
+        )
+        if cluster.masterKey == .generated, !key.exists, note(name + "/master.key") {
             try key.write(Bytes(Base64.encode(Bytes.random(count: 32)) + "\n"))
         }
         // Once the cluster runs, a node gets certificates only by an invitation or a renewal.
-        guard !folder.clusterID.exists,
+        guard !own.clusterID.exists,
             let founder = ClusterMember.ranked(history.founders).first(where: {
                 $0.name == node.name
             })
         else { return }
-        let (files, hosts) = (folder.certificates(of: node), deployment.certifiedNames(of: node))
+        let (files, hosts) = (own.certificates(of: node), cluster.certifiedNames(of: node))
         let present = try? files.load().certificate
         // A running node keeps its key, also if its certificate lacks the name of the service.
         let fits = present?.holder == .node(founder.id) && present?.hosts.first == node.host.address

@@ -1,4 +1,5 @@
 import TenonClient
+import TenonCore
 import TenonText
 
 /// An object of the topology file. An unknown field is an error, and each error names its place.
@@ -96,6 +97,19 @@ struct Section {
             throw problem(name, "is \(number): give \(range.lowerBound) to \(range.upperBound)")
         }
         return number
+    }
+
+    /// Returns a time with its unit.
+    func time(_ name: String, like example: String, from least: String = "1ms", to most: String)
+        throws(JSONError) -> (text: String, span: TimeSpan)?
+    {
+        guard let text = try text(name, .word) else { return nil }
+        guard let span = TimeSpan(text: text), span >= TimeSpan(text: least) ?? span,
+            span <= TimeSpan(text: most) ?? span
+        else {
+            throw problem(name, "must be a time such as \(example), from \(least) up to \(most)")
+        }
+        return (text, span)
     }
 
     private func checked(_ field: JSONField, _ name: String, _ form: Form) throws(JSONError)

@@ -18,6 +18,7 @@
 //
 // - Certificates, master keys, settings, units, an inventory and the settings of Prometheus.
 // - Commands that invite and remove nodes, enable encryption, and create keyspaces and roles.
+// - For a file with a standby, all this for both clusters, and the command that pairs them.
 //
 // ## Invariants
 //
@@ -25,10 +26,12 @@
 // - A CA or a master key is created once. If a cluster has used it, a missing one is an error.
 // - Texts of the file reach units, shells and Ansible only if they have no special characters.
 // - A member is removed or replaced only if the operator has named it.
+// - No command changes the roles of a pair. Keyspaces and rights go to its present primary.
 //
 // ## Where to read first
 //
 // - `Deployment.swift`: the contents of the file.
 // - `Rendering.swift`: the order in which the folder is written.
 // - `Convergence.swift`: the difference between the file and the cluster.
+// - `Standby/Deployment+Pair.swift`: the second cluster of a file.
 // - `Kubernetes/Manifests.swift`: the objects for kubectl.

@@ -50,19 +50,30 @@ struct DeployCommand: AsyncParsableCommand {
                 let (deployment, survival) = try Deployment.read(source, from: file)
                 let rendering = try Rendering(
                     deployment, source: source, in: DeploymentFolder(out), isDryRun: dryRun)
-                let answer: JSONFields = [
+                var answer: JSONFields = [
                     "survival": survival, "warnings": deployment.warnings,
                     "recoveryPoints": survival.recoveryPoints, "changed": rendering.changes,
                     "dryRun": dryRun,
                 ]
-                try output.show(answer, text: deployment.layout.description + "\n")
-                output.say(([survival.text] + survival.recoveryPoints).joined(separator: "\n"))
+                var text = Self.text(of: deployment, survival)
+                if let standby = deployment.partner {
+                    let (check, endpoints) = (try standby.survival(), deployment.clientEndpoints)
+                    answer = answer.adding(["standbySurvival": check, "clientEndpoints": endpoints])
+                    text += "\n\nThe standby:\n\(Self.text(of: standby, check))\n\n"
+                    text += "endpoints for programs, which follow the primary: \(endpoints)"
+                }
+                try output.show(answer, text: text)
                 for warning in deployment.warnings { output.say("warning: \(warning)") }
                 output.say(summary(of: rendering.changes))
                 guard !dryRun, !rendering.changes.isEmpty else { return }
                 let steps = KubectlSteps(deployment, in: DeploymentFolder(out))?.afterRendering
                 for step in steps ?? [] { output.say("next: \(step)") }
             }
+        }
+
+        private static func text(of cluster: Deployment, _ survival: TopologyCheck) -> String {
+            ([cluster.layout.description, "", survival.text] + survival.recoveryPoints)
+                .joined(separator: "\n")
         }
 
         private func summary(of changes: [String]) -> String {
@@ -90,7 +101,9 @@ extension Deployment {
                     throw JSONError(PolicyOptions.message(for: error))
                 }
             }
-            return (deployment, try deployment.survival())
+            let survival = try deployment.survival()
+            _ = try deployment.partner?.survival()
+            return (deployment, survival)
         } catch {
             throw InputError("\(path): \(error)")
         }

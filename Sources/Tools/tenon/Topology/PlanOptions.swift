@@ -71,7 +71,11 @@ struct PlanOptions: ParsableArguments {
         guard let source = try? PrivateFile(path: path).read().array,
             DeploymentReader.describesHosts(source)
         else { return nil }
-        let nodes = try Deployment.read(source, from: path).deployment.nodes
+        let deployment = try Deployment.read(source, from: path).deployment
+        if deployment.partner != nil {
+            Console.note("note: the standby is left out: `tenon deploy render --dry-run` shows it")
+        }
+        let nodes = deployment.nodes
         return (nodes.filter { !$0.isWitness } + nodes.filter(\.isWitness)).map {
             TopologyFile.Node(
                 name: $0.name, city: $0.host.city, dc: $0.host.dc, witness: $0.isWitness,

@@ -3,11 +3,12 @@
     check             refuses a host of another cluster, and changes nothing
     nodes             writes the files of the nodes, and starts the stopped nodes
     services          the same for the other services; disables those that the plan lacks
+    partner           refuses a partner's backup in a folder that the follower cannot read
     install FILE      installs the package
     restart UNIT      restarts a node or the gateway
     retire CLUSTER    disables all services of this cluster
 
-The first three read the plan of templates/plan.j2 from standard input. It contains secrets, so no
+The first four read the plan of templates/plan.j2 from standard input. It contains secrets, so no
 message may quote it. No step deletes data, or replaces a master key or a member's certificates.
 """
 
@@ -40,6 +41,8 @@ CLIENT_FILES = "ca.pem", "client.pem", "client.key"
 NODE_TRIAL, SERVICE_TRIAL = 2, 5
 # The seconds within which a gateway must be ready.
 GATEWAY_WAIT = 120
+# The seconds within which a follower's host must see the folder of a new backup. NFS caches a miss.
+FOLDER_WAIT = 70
 # The result of adjtimex(2) for a clock that is not synchronised.
 TIME_ERROR = 5
 
@@ -313,7 +316,7 @@ def check_ownership(plan: Plan) -> None:
             f"this host belongs to cluster {known.strip()}: use the folder that has deployed it. "
             f"If that cluster is gone or was recovered, delete {CLUSTER_ID}"
         )
-    wanted = [name for name in ("backup", "gateway") if plan.wishes[name]]
+    wanted = [name for name in ("backup", "standby", "gateway") if plan.wishes[name]]
     for unit in map(Unit, ["tenon", *(f"tenon-{name}" for name in wanted)]):
         if not unit.drop_in.exists() and unit.process():
             raise Refusal(f"{unit.name} runs, and was set up by hand: stop it, or use another host")
@@ -359,14 +362,19 @@ def converge_nodes(plan: Plan) -> dict[str, object]:
     return {"founding": not plan.cluster, "nodes": [node.report() for node in plan.nodes]}
 
 
-def configure_client(plan: Plan, name: str, extras: Iterable[str] = ()) -> Unit:
+def configure_client(plan: Plan, name: str) -> Unit:
     """Writes the files of the package's service `tenon-NAME`."""
     unit, folder = Unit(f"tenon-{name}"), Path(f"/etc/tenon-{name}")
+    if not (PACKAGED_UNITS / unit.name).exists():
+        raise Refusal(f"the installed package has no {unit.name}: give a newer tenon_package")
+    user = [folder.name, *re.findall(r"(?m)^User=(.*)", plan.drop_in(unit))][-1]
     files = {folder / file: plan.file(f"ca/{name}/{file}") for file in CLIENT_FILES}
-    files |= {folder / file: plan.files[file] for file in extras if file in plan.files}
-    make_folder(folder, folder.name)
+    for extra in "s3-credentials", "standby.key":
+        if f"{name}/{extra}" in plan.files:
+            files[folder / extra] = plan.files[f"{name}/{extra}"]
+    make_folder(folder, user)
     for path, text in files.items():
-        write(path, text, folder.name)
+        write(path, text, user)
     unit.configure(plan.drop_in(unit), [PACKAGED_UNITS / unit.name, *files])
     return unit
 
@@ -378,7 +386,22 @@ def configure_backup(plan: Plan) -> Unit:
         not target.exists() or (target.stat().st_uid == 0 and is_unused(target))
     ):
         make_folder(target, "tenon-backup")
-    return configure_client(plan, "backup", ["s3-credentials"])
+    return configure_client(plan, "backup")
+
+
+def check_partner(plan: Plan) -> dict[str, object]:
+    """Also checks for the primary, whose follower would fail only when it is needed."""
+    label = Path(plan.wishes["standby"], "backup.json")
+    end = time.monotonic() + min(FOLDER_WAIT, plan.wishes["wait"])
+    probe = "runuser", "--user=tenon-backup", "--", "test", "-r", str(label)
+    while label.is_absolute() and run(*probe, check=False).returncode != 0:
+        if time.monotonic() > end:
+            raise Refusal(
+                f"the follower cannot read {label}: mount the partner's folder here, and give the "
+                "user tenon-backup the same number on both hosts. Or use S3"
+            )
+        time.sleep(1)
+    return {}
 
 
 def is_unused(folder: Path) -> bool:
@@ -430,7 +453,7 @@ def retire(kept: Iterable[Unit]) -> None:
         name = drop_in.parent.name.removesuffix(".service.d")
         Unit(name).disable()
         if "@" not in name:
-            for key in "client.key", "certs/client.key":
+            for key in "client.key", "certs/client.key", "standby.key":
                 remove(Path("/etc", name, key))
         remove(drop_in)
     if drop_ins:
@@ -440,6 +463,7 @@ def retire(kept: Iterable[Unit]) -> None:
 def converge_services(plan: Plan) -> dict[str, object]:
     units = [configure_prometheus(plan)] if plan.wishes["prometheus"] else []
     units += [configure_backup(plan)] if plan.wishes["backup"] else []
+    units += [configure_client(plan, "standby")] if plan.wishes["standby"] else []
     gateways = [configure_client(plan, "gateway")] if plan.wishes["gateway"] else []
     retire([*units, *gateways, *(node.unit for node in plan.nodes)])
     for unit in [*units, *gateways]:
@@ -469,7 +493,10 @@ def perform(step: str, argument: str = "") -> dict[str, object]:
             raise Refusal(f"this host does not belong to cluster {argument}")
         retire([])
     else:
-        steps = {"check": check, "nodes": converge_nodes, "services": converge_services}
+        steps = {
+            "check": check, "nodes": converge_nodes, "services": converge_services,
+            "partner": check_partner,
+        }
         return steps[step](Plan(sys.stdin.read()))
     return {}
 

@@ -6,7 +6,7 @@
   ansible.builtin.assert:
     that:
       - not ansible_check_mode
-      - not (tenon_is_founding and groups['tenon'] | difference(ansible_play_hosts))
+      - not (tenon_is_founding and groups[tenon_group] | difference(ansible_play_hosts))
     fail_msg: >-
       {{ 'The role has no --check: use --dry-run of `tenon deploy render` and `tenon deploy apply`.'
          if ansible_check_mode else 'A new cluster needs all its hosts: leave --limit out.' }}
@@ -37,9 +37,9 @@
 - name: Check that the cluster has data
   ansible.builtin.assert:
     that: tenon_is_founding or tenon_reports | rejectattr('vacant') | list | length > 0
-      or groups['tenon'] | difference(ansible_play_hosts) | length > 0
+      or groups[tenon_group] | difference(ansible_play_hosts) | length > 0
     fail_msg: >-
-      No node has data, and {{ tenon_dir }} belongs to a cluster that has run. Mount the disks.
+      No node has data, and {{ tenon_folder }} belongs to a cluster that has run. Mount the disks.
       To restore a backup, render the file into a new folder, and give -e tenon_for_restore=true.
     quiet: true
   run_once: true
@@ -102,21 +102,7 @@
   become: false
   run_once: true
 
-- name: Apply the rest of the file
-  ansible.builtin.import_tasks: apply.yml
-  vars:
-    tenon_successors: []
-    tenon_may_fail: false
-
-- name: Start and stop the other services
-  ansible.builtin.include_tasks: services.yml
-  when: not tenon_for_restore | bool
-
-- name: Prove that the cluster serves
-  ansible.builtin.import_tasks: proof.yml
-
-- name: Fail while the --ack of a keyspace is lifted
-  ansible.builtin.fail:
-    msg: "{{ tenon_apply.stderr_lines | last }}"
-  when: tenon_plan.lifted | default([]) | length > 0
-  run_once: true
+# The services of a pair need both clusters, so site.yml has a later play for them.
+- name: Finish a single cluster
+  ansible.builtin.include_tasks: finish.yml
+  when: not tenon_is_pair

@@ -19,8 +19,15 @@
       ansible.builtin.command:
         argv: ["{{ tenon_program }}", status, --json]
       register: tenon_status
+      vars:
+        # The findings after a promotion need the operator, so the wait would not end them.
+        tenon_promotion: [windowOpen, deposed, promotionUnfinished]
+        tenon_grave: >-
+          {{ (tenon_status.stdout | from_json).findings | rejectattr('severity', 'in', ['warning']
+             + ['atRisk'] * tenon_is_small) | map(attribute='kind') | list }}
       until: tenon_status.rc == 0
-        and (tenon_status.stdout | from_json).verdict in ['serving'] + ['atRisk'] * tenon_is_small
+        and ((tenon_status.stdout | from_json).verdict in ['serving'] + ['atRisk'] * tenon_is_small
+        or tenon_grave | length > 0 and tenon_grave | difference(tenon_promotion) | length == 0)
         and (tenon_status.stdout | from_json).nodes | rejectattr('reachable') | list | length == 0
       retries: "{{ tenon_retries }}"
       delay: 2
@@ -37,5 +44,6 @@
     msg: >-
       {{ tenon_survival.stdout_lines + ['verdict: ' ~ (tenon_status.stdout | from_json).verdict]
          + (tenon_status.stdout | from_json).findings | map(attribute='text') | list
-         + tenon_upgrade.stdout_lines[-1:] + tenon_plan.notes }}
+         + tenon_upgrade.stdout_lines[-1:]
+         + tenon_plan.notes * (tenon_group == tenon_groups | last) }}
   run_once: true

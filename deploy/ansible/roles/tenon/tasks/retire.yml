@@ -7,7 +7,7 @@
       - python3
       - "{{ tenon_helper }}"
       - retire
-      - "{{ lookup('ansible.builtin.file', tenon_dir ~ '/cluster-id') }}"
+      - "{{ lookup('ansible.builtin.file', tenon_folder ~ '/cluster-id') }}"
   register: tenon_retired
   changed_when: tenon_retired.rc == 0 and (tenon_retired.stdout | from_json).changed
   failed_when: false

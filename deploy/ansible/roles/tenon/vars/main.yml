@@ -4,17 +4,29 @@
 tenon_helper: /usr/local/lib/tenon-host.py
 tenon_upload: /var/cache/tenon-upload.deb
 tenon_retries: "{{ tenon_wait | int // 2 + 1 }}"
+
+# A file with a standby has two groups of hosts. Each group is a cluster with a folder of its own.
+tenon_is_pair: "{{ 'tenon_standby' in groups }}"
+tenon_sides: {tenon: first, tenon_standby: standby}
+tenon_folders: {tenon: "{{ tenon_dir }}", tenon_standby: "{{ tenon_dir }}/standby"}
+tenon_group: "{{ 'tenon_standby' if 'tenon_standby' in group_names else 'tenon' }}"
+tenon_folder: "{{ tenon_folders[tenon_group] }}"
+# The clusters with hosts in this play. --limit can leave one out.
+tenon_groups: >-
+  {{ ansible_play_hosts | map('extract', hostvars, 'group_names') | flatten
+     | intersect(tenon_sides | list) | sort }}
+
 tenon_environment:
   TENON_CERTS: "{{ tenon_certs | expanduser | realpath }}"
   TENON_ENDPOINTS: >-
-    {{ lookup('ansible.builtin.file', tenon_dir ~ '/env')
+    {{ lookup('ansible.builtin.file', tenon_folder ~ '/env')
        | regex_search("TENON_ENDPOINTS='([^']*)'", '\1') | first }}
 # The cluster gets its ID at the first `tenon deploy apply`.
-tenon_is_founding: "{{ (tenon_dir ~ '/cluster-id') is not exists }}"
+tenon_is_founding: "{{ (tenon_folder ~ '/cluster-id') is not exists }}"
 tenon_removals: "{{ [tenon_remove] | flatten | join(',') | split(',') | select | list }}"
 tenon_replacements: "{{ [tenon_replace] | flatten | join(',') | split(',') | select | list }}"
 
-tenon_nodes_by_host: "{{ groups['tenon'] | map('extract', hostvars, 'tenon_nodes') | select | list }}"
+tenon_nodes_by_host: "{{ groups[tenon_group] | map('extract', hostvars, 'tenon_nodes') | select | list }}"
 # With fewer than three hosts, the keyspaces are always at risk.
 tenon_is_small: "{{ tenon_nodes_by_host | length < 3 }}"
 
@@ -24,7 +36,7 @@ tenon_reports: >-
 tenon_answers: "{{ ansible_play_hosts | map('extract', hostvars, 'tenon_host') | list }}"
 
 # The folder has a file for each node that the role has drained, until the node is ready again.
-tenon_marks: "{{ tenon_dir }}/drained"
+tenon_marks: "{{ tenon_folder }}/drained"
 
 # The answer of the last `tenon deploy apply`; empty if one of its commands has failed.
 tenon_plan: "{{ (tenon_apply.stdout or '{}') | from_json }}"
