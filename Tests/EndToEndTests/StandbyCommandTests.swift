@@ -74,7 +74,7 @@ struct StandbyCommandTests {
                 try await clerk.tenon(arguments: ["get", "--keyspace", "shop", "new"] + both)
                     .exitCode == 0)
             #expect(
-                try await clerk.tenon(arguments: ["get", "a"] + both).errors.contains("may not"))
+                try await clerk.tenon(arguments: ["get", "a"] + both).errors.contains("no rights"))
             #expect(
                 try await second.failure("delete", "--keyspace", "shop", "new").contains("hold"))
         }
@@ -125,7 +125,8 @@ struct StandbyCommandTests {
             #expect(saved.contains(#""key":"deleted","deleted":true,"kept":"1""#), "\(saved)")
             #expect(try await first.succeed("scan", "--stale") == "changed\t1\ndeleted\t1\n")
 
-            let undo = try await second.failure("undo", "--prefix", "c", "--since", "1", "--yes")
+            let undo = try await second.failure(
+                "undo", "--prefix", "c", "--since", "2020-01-01T00:00:00Z", "--dry-run")
             #expect(undo.contains("another cluster was the primary"))
             try await first.succeed("standby", "remove", "--yes")
             let again = try await first.failure("standby", "create", "--to", second.endpoints)
