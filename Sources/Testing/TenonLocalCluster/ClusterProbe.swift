@@ -58,7 +58,10 @@ package struct ClusterProbe: Sendable {
             return isPlaced ? nil : "where the nodes stand is not written down yet"
         } catch {
             // If `admin` has lost its rights, a denial is the only sign that the cluster serves.
-            return error.kind == .denied ? nil : error.message
+            guard error.kind != .denied else { return nil }
+            // Of a pair, only the primary answers these reads.
+            let role = (try? await client.describe(timeout: timeout))?.pairing?.role
+            return role ?? .primary == .primary ? error.message : nil
         }
     }
 

@@ -68,7 +68,9 @@ extension BackupSource {
     func present(of keys: KeyInterval, in keyspace: KeyspaceID, reaching version: Timestamp)
         async throws(TenonError) -> (version: Timestamp, rulesFloor: Timestamp)
     {
-        var (keys, newest, floor) = (keys, Timestamp.zero, Timestamp.newest)
+        var keys = keys
+        var newest = Timestamp.zero
+        var floor = Timestamp.newest
         while true {
             let request = BackupRequest(.present, of: keys, after: nil, through: version)
             let page = try await backupPage(request, of: keyspace)

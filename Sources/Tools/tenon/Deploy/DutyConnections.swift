@@ -18,7 +18,9 @@ struct DutyConnections {
     private var actingOperator: String?
 
     init(_ given: ConnectionOptions, _ deployment: Deployment, _ folder: DeploymentFolder) {
-        (self.given, self.deployment, self.folder) = (given, deployment, folder[deployment.side])
+        self.given = given
+        self.deployment = deployment
+        self.folder = folder[deployment.side]
         // The shell's variables may name another cluster.
         self.given.endpoints = given.endpoints ?? deployment.operatorEndpoints
     }
