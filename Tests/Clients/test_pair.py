@@ -1,4 +1,4 @@
-"""The scenario in which the primary of a pair changes (Rules B8 and B10). All libraries share one pair."""
+"""The scenarios in which the primary of a pair changes (Rules B8 and B10). All libraries share one pair."""
 
 import concurrent.futures
 import contextlib
@@ -84,7 +84,13 @@ class PairedPerformance(Performance):
 
 class Paired(unittest.TestCase):
     def test_python_asyncio_and_java_follow_the_primary(self) -> None:
-        (scenario,) = (each for each in scenarios() if each.networks == ["paired"])
+        self.play("A client follows")
+
+    def test_their_snapshots_end_at_a_promotion(self) -> None:
+        self.play("A snapshot of")
+
+    def play(self, title: str) -> None:
+        (scenario,) = (each for each in scenarios() if each.networks == ["paired"] and each.name.startswith(title))
         drivers = [self.enterContext(started(name)) for name in SOURCES]
         cluster = self.enterContext(HTTPCluster("--nodes", 1, "--standby", SMALL_LOG))
         for driver in drivers:

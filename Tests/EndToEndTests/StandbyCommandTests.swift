@@ -1,4 +1,5 @@
 import Foundation
+import TenonClient
 import TenonTestTraits
 import Testing
 
@@ -103,6 +104,38 @@ struct StandbyCommandTests {
             #expect(try await second.succeed("scan", "--stale") == "kept\t2\n")
             #expect(
                 try await first.succeed("standby", "compare").contains("all 1 values were equal"))
+        }
+    }
+
+    @Test func `a snapshot and a watch of an abandoned primary end at the change`() async throws {
+        try await Pair.with { pair in
+            let (first, second) = (pair.first, pair.second)
+            try await first.succeed("put", "a", "kept")
+            #expect(try await pair.standbyShows("kept", "a"))
+            for service in ["agent", "follower"] { try kill(service, of: first) }
+            try await first.cluster("pause", "n1")
+            try await second.succeed("standby", "promote", "--to", second.endpoints, "--yes")
+            try await first.cluster("resume", "n1")
+            try await second.cluster("pause", "n1")
+            try await withTenonClient(
+                endpoints: [first.endpoints, second.endpoints], certificates: first.certificates,
+                configuration: Patience.client
+            ) { client in
+                let keys = client.keyspace("default")
+                try await keys.put("a", "lost")
+                let watch = try await keys.watch(prefix: "a")
+                try await keys.snapshot { snapshot in
+                    #expect(try await snapshot.get("a")?.bytes == "lost")
+                    try await second.cluster("resume", "n1")
+                    let end = await #expect(throws: TenonError.self) { for try await _ in watch {} }
+                    #expect(end?.kind == .historyGone)
+                    let read = await #expect(throws: TenonError.self) {
+                        try await snapshot.get("a")
+                    }
+                    #expect(read?.kind == .historyGone)
+                }
+                #expect(try await keys.get("a")?.bytes == "kept")
+            }
         }
     }
 

@@ -106,6 +106,27 @@ struct SideTests {
         #expect(stage.error(of: old)?.kind == .moved)
     }
 
+    @Test(arguments: [true, false])
+    func `a request that was clipped to other keys ends as moved`(hasSameKeys: Bool) throws {
+        var stage = try Self.settled()
+        _ = try Self.changeSides(&stage)
+        var tablet = Stage.directory().tablets[1]
+        if !hasSameKeys { tablet.lower = "f" }
+        let scan = ScanRequest(from: tablet.lower, to: nil, limit: 9)
+        let id = stage.submit(.ask(.scan(scan)), .clipped(to: tablet, of: "default"))
+        #expect(stage.error(of: id)?.kind == (hasSameKeys ? nil : .moved))
+    }
+
+    @Test func `a client that gets directories all the time still asks the partner`() throws {
+        var stage = try Self.settled()
+        for _ in 0..<30 {
+            stage.pass(.milliseconds(200))
+            stage.dispatch.install(Stage.directory(), at: stage.now)
+            stage.act()
+        }
+        #expect(stage.opened.contains(Self.partnerLink))
+    }
+
     @Test func `a client that knows only a standby fails at once`() throws {
         var stage = try Stage()
         try stage.settle()

@@ -4,6 +4,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from .._errors import HistoryGone
 from .._values import Item, Json, Page, Range, bytes_in, item_in, range_json, to_base64
 from .link import Answer, Request, Route
 from .sender import Sender
@@ -24,6 +25,12 @@ class Calls:
     deadline: float | None = None
     at: int | None = None
     """The version of all reads; None for the newest values."""
+    history: tuple[int, int] | None = None
+    """The history that has issued `at`. An abandoned primary can issue the same versions as its successor."""
+
+    def reading(self, version: int, deadline: float | None) -> "Calls":
+        """Returns calls that read at a version that has just arrived."""
+        return Calls(self.sender, self.keyspace, self.timeout, deadline, version, self.sender.here().history)
 
     def end(self) -> float:
         """Returns the deadline of a call that starts now."""
@@ -90,7 +97,10 @@ class Calls:
 
     async def _read(self, operation: Json, near: bytes) -> Answer:
         fields = operation if self.at is None else operation | {"at": str(self.at)}
-        reply = await self.sender.here().send(Request(Route.OPERATION, self.keyspace, fields, near), self.end())
+        sender = self.sender.here()
+        reply = await sender.send(Request(Route.OPERATION, self.keyspace, fields, near), self.end())
+        if self.history is not None and self.history != sender.history:
+            raise HistoryGone("a promotion or a recovery has ended the snapshot: read the keys again")
         return reply.answer
 
 

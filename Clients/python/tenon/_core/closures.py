@@ -24,16 +24,18 @@ async def transact(calls: Calls, work: Callable[[Run], Awaitable[Result]]) -> Re
     """Runs `work` until a run is committed, and returns its result."""
     deadline = calls.end()
     earlier: Run | None = None
-    at: int | None = None
+    newest = Calls(calls.sender, calls.keyspace, calls.timeout, deadline)
+    source = newest
     for failures in itertools.count():
-        run = Run(Calls(calls.sender, calls.keyspace, calls.timeout, deadline, at))
+        run = Run(source)
         failure: Exception | None = None
         try:
             result = await work(run)
             _require_finished(result)
         except Exception as error:
             if isinstance(error, HistoryGone) and earlier is not None:
-                earlier = at = None
+                earlier = None
+                source = newest
                 continue
             follows_from_reads = isinstance(error, KeyReused | MalformedValue | NotUnique) or error in run.refusals
             if isinstance(error, TenonError) and not follows_from_reads:
@@ -49,6 +51,7 @@ async def transact(calls: Calls, work: Callable[[Run], Awaitable[Result]]) -> Re
             if failure is not None:
                 raise failure
             return result
+        source = newest if steps else calls.reading(outdated, deadline)
         pause = pause_after(failures)
         # A run that ends at the deadline would have an unknown outcome.
         if time.monotonic() + 2 * pause >= deadline:
@@ -56,7 +59,6 @@ async def transact(calls: Calls, work: Callable[[Run], Awaitable[Result]]) -> Re
         if steps or earlier is not None:
             await calls.sender.here().lifetime.alarm().sleep(pause)
         earlier = None if steps else run
-        at = None if steps else outdated
     raise Conflict("other clients changed the read keys until the deadline")
 
 

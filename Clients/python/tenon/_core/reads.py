@@ -1,6 +1,5 @@
 """The reads of keyspaces and snapshots."""
 
-import dataclasses
 from collections.abc import Coroutine, Iterable
 from dataclasses import dataclass
 from typing import Any
@@ -84,7 +83,7 @@ class Reads:
         keys = merged(list(ranges) or [ALL])
         operation = {"op": "snapshot", "of": [range_json(each) for each in keys]}
         answer = await self.calls.run(operation | ({"hold": True} if hold else {}))
-        return Reads(dataclasses.replace(self.calls, at=int(answer["version"])), keys)
+        return Reads(self.calls.reading(int(answer["version"]), self.calls.deadline), keys)
 
     def require(self, wanted: Iterable[Range]) -> None:
         """Raises `Invalid` if a snapshot lacks some of the keys."""

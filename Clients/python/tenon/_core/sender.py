@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from .._errors import Invalid, Unavailable
 from .attempts import Attempts, Reply
 from .clock import ClusterClock
-from .epochs import Epochs
+from .epochs import Epochs, term_of
 from .leaders import Leaders
 from .lifetime import Lifetime
 from .link import Endpoint, Failure, Hint, Request, Route
@@ -50,6 +50,12 @@ class Sender:
     def epoch(self) -> int:
         """The newest epoch that any answer has named, or 0."""
         return self._epochs.newest
+
+    @property
+    def history(self) -> tuple[int, int]:
+        """A value that changes with each promotion and each recovery."""
+        epoch = self.epoch
+        return term_of(epoch), epoch & 0xFFFF_FFFF
 
     def here(self) -> "Sender":
         """Returns the sender of the calling process.

@@ -155,7 +155,7 @@ extension Keyspace {
         var request = scan
         (request.from, request.to) = tablet.part(from: scan.from, to: scan.to)
         let answer = try await perform(
-            .ask(.scan(request)), .part(tablet.id, tablet.generation, of: name), deadline: deadline)
+            .ask(.scan(request)), .clipped(to: tablet, of: name), deadline: deadline)
         context?.claim?.release(tablet.id)
         guard case .page(_, _, let point) = answer else { throw answer.unexpectedAnswer }
         return point.version

@@ -132,7 +132,7 @@ extension Keyspace {
             let question = RequestBody.getMany(
                 keys: wanted, at: version ?? found.first?.at.version, staleness: staleness)
             let answer = try await perform(
-                .ask(question), .part(tablet.id, tablet.generation, of: name), deadline: deadline)
+                .ask(question), .clipped(to: tablet, of: name), deadline: deadline)
             guard case .values(let values, let point) = answer,
                 (1...wanted.count).contains(values.count)
             else { throw answer.unexpectedAnswer }

@@ -213,7 +213,7 @@ extension Keyspace {
         _ puts: Transaction, in tablet: TabletDescriptor, _ deadline: Instant
     ) async throws(TenonError) -> Version? {
         let (outcome, _) = try await commit(
-            .transaction(puts), .part(tablet.id, tablet.generation, of: name), deadline)
+            .transaction(puts), .clipped(to: tablet, of: name), deadline)
         guard case .transaction(let version, let succeeded, _) = outcome else {
             throw outcome.unexpectedAnswer
         }

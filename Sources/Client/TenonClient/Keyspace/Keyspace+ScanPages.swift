@@ -106,7 +106,7 @@ extension Keyspace {
             throw TenonError(error)
         }
         let answer = try await perform(
-            .ask(.scan(step.request)), .part(step.tablet.id, step.tablet.generation, of: name),
+            .ask(.scan(step.request)), .clipped(to: step.tablet, of: name),
             deadline: deadline)
         guard case .page(let items, let next, let point) = answer else {
             throw answer.unexpectedAnswer

@@ -135,7 +135,7 @@ struct RangeDeleter {
         let part = tablet.part(from: position, to: keys.upper)
         let (outcome, point) = try await keyspace.commit(
             .deleteRange(from: part.from, to: part.to),
-            .part(tablet.id, tablet.generation, of: keyspace.name),
+            .clipped(to: tablet, of: keyspace.name),
             deadline)
         guard case .written(let version) = outcome else { throw outcome.unexpectedAnswer }
         return Point(tablet: point.tablet, version: version)

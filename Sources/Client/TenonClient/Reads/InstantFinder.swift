@@ -160,7 +160,7 @@ struct InstantFinder: Sendable {
             let (tablet, request) = (call.0.tablet, call.1)
             do throws(TenonError) {
                 let answer = try await keyspace.perform(
-                    .ask(.cut(request)), .part(tablet.id, tablet.generation, of: keyspace.name),
+                    .ask(.cut(request)), .clipped(to: tablet, of: keyspace.name),
                     deadline: end)
                 guard case .document(let bytes) = answer, let cut = try? CutAnswer(decoding: bytes)
                 else { throw answer.unexpectedAnswer }

@@ -4,7 +4,8 @@ internal import TenonDispatch
 /// The reads of a snapshot. All see the keyspace at ``version``.
 public struct SnapshotScope: ReadScope {
     /// The version of the snapshot.
-    public let version: Version
+    public var version: Version { instant.version }
+    fileprivate let instant: FixedInstant
     fileprivate let keyspace: Keyspace
     /// The keys for which the version includes all acknowledged writes, as a normal list.
     fileprivate let ranges: [KeyInterval]
@@ -14,7 +15,9 @@ public struct SnapshotScope: ReadScope {
     public func getMany(_ keys: [some BytesConvertible]) async throws -> [StoredValue?] {
         let keys = keys.map(\.tenonBytes)
         guard keys.allSatisfy(ranges.covers) else { throw Self.outside }
-        return try await keyspace.getMany(keys, at: version, timeout: timeout)
+        return try await instant.read(with: keyspace.client) {
+            try await keyspace.getMany(keys, at: $0, timeout: timeout)
+        }
     }
 
     /// Reads the first `limit` keys of a range in order; all keys for nil.
@@ -22,9 +25,11 @@ public struct SnapshotScope: ReadScope {
     /// All items must fit into memory. For more, pass ``version`` to a scan of the keyspace.
     public func scan(_ range: ScanRange = ScanRange(), limit: Int? = nil) async throws -> [Item] {
         guard ranges.gaps(in: range.keys).isEmpty else { throw Self.outside }
-        return try await keyspace.firstItems(
-            of: range, limit: limit ?? .max, at: version, keyspace.endOfCall(after: timeout)
-        ).items
+        return try await instant.read(with: keyspace.client) {
+            try await keyspace.firstItems(
+                of: range, limit: limit ?? .max, at: $0, keyspace.endOfCall(after: timeout)
+            ).items
+        }
     }
 
     private static let outside = TenonError(
@@ -55,8 +60,9 @@ extension Keyspace {
     ) async throws -> Result {
         let ranges = prefixes.map(\.prefixRange.keys).merged()
         let version = try await snapshotVersion(of: ranges, timeout: timeout)
+        let instant = FixedInstant(version, from: client)
         return try await body(
-            SnapshotScope(version: version, keyspace: self, ranges: ranges, timeout: timeout))
+            SnapshotScope(instant: instant, keyspace: self, ranges: ranges, timeout: timeout))
     }
 
     /// Returns the version of a snapshot of the ranges.

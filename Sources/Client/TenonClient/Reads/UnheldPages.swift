@@ -96,7 +96,7 @@ struct UnheldPages {
             request.page = PageToken(key: key, version: nil, isReversed: isReversed).encoded()
         }
         let answer = try await keyspace.perform(
-            .ask(.scan(request)), .part(tablet.id, tablet.generation, of: keyspace.name),
+            .ask(.scan(request)), .clipped(to: tablet, of: keyspace.name),
             deadline: deadline)
         guard case .page(let items, let next, let point) = answer else {
             throw answer.unexpectedAnswer

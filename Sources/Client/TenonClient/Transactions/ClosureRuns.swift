@@ -12,7 +12,7 @@ internal import TenonDispatch
 struct ClosureRuns {
     /// A failed check. It has locked all keys of its view at one instant, which is its version.
     private struct Moment {
-        let version: Version
+        let instant: FixedInstant
         let view: TransactionView
     }
 
@@ -35,7 +35,7 @@ struct ClosureRuns {
         var moment: Moment?
         for failures in 0... {
             let scope = TransactionScope(
-                keyspace, at: moment?.version, confirmsAllReads: failures > 0, deadline)
+                keyspace, at: moment?.instant.version, confirmsAllReads: failures > 0, deadline)
             let result: Swift.Result<Result, any Error>
             do {
                 result = .success(try await body(scope))
@@ -50,15 +50,17 @@ struct ClosureRuns {
             if keyspace.client.configuration.rerunsClosure?() == true { continue }
             let view = scope.view
             let writes = if case .success = result { view.writes } else { [Operation]() }
-            if writes.isEmpty, moment?.view.knowsReads(of: view) == true {
+            if writes.isEmpty, let moment, moment.view.knowsReads(of: view),
+                moment.instant.isKept(by: keyspace.client)
+            {
                 return (try result.get(), nil)
             }
             // A single confirmed read of the newest values needs no check.
             let needsCheck = view.readCount > (moment == nil ? 1 : 0) || view.hasUnconfirmedReads
-            let checked: Version
+            let checked: FixedInstant
             switch try await commit(writes, after: view, needsCheck: needsCheck) {
             case .committed(let version): return (try result.get(), version)
-            case .outdated(let version): checked = version
+            case .outdated(let version): checked = FixedInstant(version, from: keyspace.client)
             }
             Counter(label: "tenon_client_transaction_reruns_total").increment()
             var random = SeededGenerator(seed: keyspace.client.surroundings.next())
@@ -68,7 +70,7 @@ struct ClosureRuns {
             if !writes.isEmpty || moment != nil {
                 try await keyspace.client.surroundings.pause(pause)
             }
-            moment = writes.isEmpty ? Moment(version: checked, view: view) : nil
+            moment = writes.isEmpty ? Moment(instant: checked, view: view) : nil
         }
         throw TenonError(
             .conflict, .notApplied, "other clients changed the read keys until the deadline")

@@ -52,7 +52,7 @@ struct WatchStart: Sendable {
             let question: RequestBody =
                 range.isSingleKey ? .get(key: from, at: version) : .scan(scan)
             switch try await keyspace.perform(
-                .ask(question), .part(tablet.id, tablet.generation, of: keyspace.name),
+                .ask(question), .clipped(to: tablet, of: keyspace.name),
                 deadline: deadline)
             {
             case .value(_, let point), .page(_, _, let point):

@@ -21,13 +21,18 @@ package struct Call: Sendable {
         /// to the key range of this generation. If the range has changed since, the call fails as
         /// ``CallError/Kind/moved``.
         ///
-        /// After a recovery or a promotion, another keyspace can have a tablet with these numbers.
-        /// The name `of` the keyspace prevents a mix-up.
-        case part(TabletID, Generation, of: String? = nil)
+        /// After a recovery or a promotion, a tablet of another keyspace or with other keys can have
+        /// these numbers. The name `of` the keyspace and the `keys` prevent a mix-up.
+        indirect case part(TabletID, Generation, of: String? = nil, keys: KeyInterval? = nil)
         /// This particular node. The client does not retry: if the node fails, the call fails.
         case node(NodeID)
         /// Any node.
         case anywhere
+
+        /// The route of a request that was clipped to the keys of `tablet`.
+        package static func clipped(to tablet: TabletDescriptor, of keyspace: String) -> Route {
+            .part(tablet.id, tablet.generation, of: keyspace, keys: tablet.keys)
+        }
     }
 
     /// The content of the request.
@@ -175,7 +180,7 @@ struct PendingCall {
             let holder = tablets.onlyHolder(
                 of: operation.steps ?? Transaction(conditions: [], then: [operation]))
         else { return nil }
-        guard case .part(_, _, let name) = call.route else { return nil }
+        guard case .part(_, _, let name, _) = call.route else { return nil }
         call.route = .part(holder.tablet, holder.generation, of: name)
         return holder.tablet
     }
@@ -195,7 +200,7 @@ extension Call {
     package func keyspace(in directory: Directory?) -> String? {
         switch route {
         case .key(let keyspace, _): keyspace
-        case .tablet(let id), .part(let id, _, _):
+        case .tablet(let id), .part(let id, _, _, _):
             directory?.tablets.first { $0.id == id }.flatMap { directory?.keyspace($0.keyspace) }?
                 .name
         case .node, .anywhere: nil

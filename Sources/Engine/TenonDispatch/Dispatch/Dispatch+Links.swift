@@ -210,7 +210,7 @@ extension Dispatch {
         let (dropped, counted) = pending[slot].answerBytes
         guard dropped > 0, let claim = pending[slot].call.context?.claim else { return true }
         let tablet: TabletID? =
-            if case .part(let id, _, _) = pending[slot].call.route { id } else { nil }
+            if case .part(let id, _, _, _) = pending[slot].call.route { id } else { nil }
         guard claim.take(Int(dropped), of: tablet) else { return false }
         pending[slot].answerBytes = (0, counted + dropped)
         return true
@@ -364,7 +364,7 @@ extension Dispatch {
 
     private func tablet(of route: Call.Route) -> TabletID? {
         switch route {
-        case .tablet(let tablet), .part(let tablet, _, _): return tablet
+        case .tablet(let tablet), .part(let tablet, _, _, _): return tablet
         case .key(let name, let key):
             guard let keyspace = routes.keyspace(named: name),
                 let tabletIndex = routes.index(in: keyspace, holding: key)

@@ -59,7 +59,7 @@ extension Dispatch {
         switch route {
         case .key(let name, let key):
             routes.keyspace(named: name).flatMap { routes.index(in: $0, holding: key) }
-        case .part(let tablet, _, _), .tablet(let tablet): routes.index(of: tablet)
+        case .part(let tablet, _, _, _), .tablet(let tablet): routes.index(of: tablet)
         case .node, .anywhere: nil
         }
     }

@@ -145,9 +145,14 @@ extension Dispatch {
         if now >= nextRefresh {
             setRefresh(at: now)
             fetchDirectory(at: now)
-            askEndpoints(at: now)
+            askEndpointsAgain(at: now)
         }
         wakeNoLater(than: nextRefresh)
+    }
+
+    private mutating func askEndpointsAgain(at now: Instant) {
+        endpointsAskedAt = now
+        askEndpoints(at: now)
     }
 
     private mutating func setRefresh(at now: Instant) {
@@ -173,6 +178,10 @@ extension Dispatch {
         openLinksToNewNodes(at: now)
         retryDirectPaths(at: now)
         setRefresh(at: now)
+        // The answers to pings are directories, so they can put the regular request off for ever.
+        let askedAt = endpointsAskedAt ?? now
+        endpointsAskedAt = askedAt
+        if now >= askedAt + Dispatch.refreshInterval { askEndpointsAgain(at: now) }
     }
 
     /// Connects to the nodes that have joined. They will soon lead tablets, and no call should wait
@@ -227,11 +236,11 @@ extension Dispatch {
             }
             return firstTarget(of: slot, tablet: tabletIndex, now)
                 ?? chooseLeader(at: tabletIndex, for: slot, deadline, now)
-        case .part(let tablet, let generation, let name):
+        case .part(let tablet, let generation, let name, let keys):
             guard routes.hasDirectory else { return .directory }
             guard let tabletIndex = routes.index(of: tablet),
                 routes.reference(at: tabletIndex).generation == generation,
-                routes.fits(tabletIndex, to: name)
+                routes.fits(tabletIndex, to: name, keys)
             else {
                 let directory = routes.directory
                 guard let next = pending[slot].followKeys(in: directory),

@@ -116,6 +116,8 @@ package struct Dispatch {
     /// The time of the next regular request for the directory; `distantFuture` before the first
     /// directory.
     var nextRefresh = Instant.distantFuture
+    /// The time of the last regular question for the endpoints' epochs, or of the first directory.
+    var endpointsAskedAt: Instant?
     /// The earliest time of the next request for the directory because of an unknown leader. See
     /// ``lookUpInterval``.
     var nextLookUp = Instant.zero

@@ -58,10 +58,11 @@ package struct RouteTable {
         leaders = leaders.map { _ in NodeID(0) }
     }
 
-    /// Whether the tablet at `tabletIndex` may belong to the keyspace that a call names.
-    func fits(_ tabletIndex: Int, to name: String?) -> Bool {
+    /// Whether the tablet at `tabletIndex` may have the keyspace and the keys that a call names.
+    func fits(_ tabletIndex: Int, to name: String?, _ keys: KeyInterval?) -> Bool {
         guard hasLeftHistory, let name else { return true }
         return keyspaces[name] == references[tabletIndex].keyspace
+            && (keys == nil || keys == tablets[tabletIndex].keys)
     }
 
     /// Stops routing by a directory from before `epoch`, and returns whether there is one. The two

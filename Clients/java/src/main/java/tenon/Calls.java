@@ -6,21 +6,28 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import tenon.Attempts.Reply;
 import tenon.Attempts.Request;
+import tenon.TenonException.Kind;
 
 /**
  * Sends the operations of a keyspace. Without a deadline, each has the whole timeout. Without {@code at}, reads see
- * the newest values.
+ * the newest values. {@code history} has issued {@code at}: an abandoned primary can issue the same versions as its
+ * successor.
  */
-record Calls(Transport transport, String keyspace, long timeout, Long deadline, Long at) {
+record Calls(Transport transport, String keyspace, long timeout, Long deadline, Long at, long history) {
   static final int PAGE_ITEMS = 1_000;
+
+  Calls(Transport transport, String keyspace, long timeout) { this(transport, keyspace, timeout, null, null, 0); }
 
   /** Returns the deadline of a call that starts now. */
   long end() { return deadline != null ? deadline : Transport.now() + timeout; }
 
-  Calls reading(Long version, Long until) { return new Calls(transport, keyspace, timeout, until, version); }
+  /** Returns calls that read at a version that has just arrived, or for null the newest values. */
+  Calls reading(Long version, Long until) {
+    return new Calls(transport, keyspace, timeout, until, version, transport.epochs.history());
+  }
 
   /** Returns the same calls with one deadline, which counts from now. */
-  Calls startingNow() { return reading(at, end()); }
+  Calls startingNow() { return new Calls(transport, keyspace, timeout, end(), at, history); }
 
   String path(String route) { return "/v1/" + route + "/" + escaped(Bytes.of(keyspace)); }
 
@@ -47,7 +54,7 @@ record Calls(Transport transport, String keyspace, long timeout, Long deadline, 
   Json run(Json body, Bytes key, boolean isWrite) { return run(call(body, key, isWrite)); }
 
   Call<Json> call(Json body, Bytes key, boolean isWrite) {
-    return new Call<>(request(body, key, isWrite), Reply::json);
+    return new Call<>(request(body, key, isWrite), reply -> checked(reply).json());
   }
 
   Call<Optional<Item>> get(Bytes key) {
@@ -84,7 +91,7 @@ record Calls(Transport transport, String keyspace, long timeout, Long deadline, 
   Call<Page> page(Range keys, int limit, String after, boolean reverse) {
     Json request = keys.json().with("op", "page").with("limit", limit).with("after", after).with("reverse", reverse);
     return new Call<>(request(request.with("at", at), keys.from(), false),
-        reply -> new Page(items(reply), reply.json().text("next")));
+        reply -> new Page(items(checked(reply)), reply.json().text("next")));
   }
 
   /** Returns the version of a snapshot. */
@@ -106,7 +113,7 @@ record Calls(Transport transport, String keyspace, long timeout, Long deadline, 
       Json request = keys.json().with("op", "scan").with("limit", Math.min(limit - items.size(), PAGE_ITEMS));
       request.with("page", token).with("reverse", reverse).with("at", at);
       Bytes near = items.isEmpty() ? keys.from() : items.get(items.size() - 1).key();
-      Reply reply = transport.send(request(request, near, false), end());
+      Reply reply = checked(transport.send(request(request, near, false), end()));
       items.addAll(items(reply));
       if ((token = reply.json().text("page")) == null) break;
     }
@@ -132,6 +139,11 @@ record Calls(Transport transport, String keyspace, long timeout, Long deadline, 
 
   private Request request(Json body, Bytes key, boolean isWrite) {
     return new Request(Operation.of(keyspace, key, body), isWrite, 0);
+  }
+
+  private Reply checked(Reply reply) {
+    if (at == null || history == transport.epochs.history()) return reply;
+    throw Kind.HISTORY_GONE.error("a promotion or a recovery has ended the snapshot: read the keys again");
   }
 
   private static List<Item> items(Reply reply) { return reply.items() != null ? reply.items() : items(reply.json()); }

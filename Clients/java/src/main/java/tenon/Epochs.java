@@ -42,6 +42,12 @@ final class Epochs {
   /** Returns the term of the newest epoch. */
   long term() { return termOf(newest()); }
 
+  /** Returns a number that changes with each promotion and each recovery. */
+  long history() {
+    long epoch = newest();
+    return termOf(epoch) << 32 | epoch & 0xFFFF_FFFFL;
+  }
+
   /** Takes the header Tenon-Epoch of an answer. Returns the epoch, or 0 for none. */
   long note(Node node, String header, Times times) {
     return note(node, NUMBER.matcher(header).matches() ? Long.parseLong(header) : 0, times);

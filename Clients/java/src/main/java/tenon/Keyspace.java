@@ -18,7 +18,7 @@ public final class Keyspace extends PagedReads {
 
   /** Returns the same keyspace with another timeout for each call. */
   public Keyspace withTimeout(Duration timeout) {
-    return new Keyspace(new Calls(calls.transport(), calls.keyspace(), timeout.toMillis(), null, null), keepsDeclines);
+    return new Keyspace(new Calls(calls.transport(), calls.keyspace(), timeout.toMillis()), keepsDeclines);
   }
 
   /**

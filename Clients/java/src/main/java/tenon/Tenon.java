@@ -55,7 +55,7 @@ public final class Tenon implements AutoCloseable {
 
   /** Returns a keyspace, without a request. Each of its calls may take 10 s, with all attempts. */
   public Keyspace keyspace(String name) {
-    return new Keyspace(new Calls(transport, name, TIMEOUT_MILLIS, null, null), false);
+    return new Keyspace(new Calls(transport, name, TIMEOUT_MILLIS), false);
   }
 
   /**

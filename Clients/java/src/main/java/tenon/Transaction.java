@@ -208,9 +208,11 @@ public final class Transaction implements Reads {
   static <T, E extends Exception> T run(Calls calls, Work<T, E> work) throws E {
     long deadline = calls.end();
     Transaction earlier = null;
-    Long outdated = null;
+    Calls newest = calls.reading(null, deadline);
+    Calls atCheck = newest;
     for (int failures = 0; ; failures++) {
-      var tx = new Transaction(calls.reading(earlier == null ? null : outdated, deadline));
+      var tx = new Transaction(earlier == null ? newest : atCheck);
+      Long outdated = null;
       T result = null;
       boolean hasThrown = false;
       try {
@@ -226,6 +228,7 @@ public final class Transaction implements Reads {
         hasThrown = true;
       }
       if (!hasThrown && (outdated = tx.end(true, earlier)) == null) return result;
+      atCheck = calls.reading(outdated, deadline);
       long pause = Transport.pauseAfter(failures);
       // A run that ends at the deadline would have an unknown outcome.
       if (Transport.now() + 2 * pause >= deadline) {
