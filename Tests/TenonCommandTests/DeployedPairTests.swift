@@ -67,6 +67,14 @@ final class DeployedPairTests {
         (#"{"kubernetes": {}, "standby": {}}"#, "the manifests have no follower"),
     ]
 
+    @Test func `the alerts of each cluster link to its own runbooks`() throws {
+        try render()
+        for (part, address) in [(folder, "10.0.0.1"), (folder[.standby], "10.1.0.1")] {
+            let text = try #require(part.file("prometheus/prometheus.yml").read().text)
+            #expect(text.contains("https://\(address):") && text.contains("labeldrop"))
+        }
+    }
+
     @Test(arguments: mistakes)
     func `a pair that cannot work is refused with a remedy`(text: String, words: String) {
         #expect(refusal(of: text).contains(words))

@@ -64,6 +64,16 @@ import Testing
         #expect(kinds == [], "the primary's agent may be as slow")
     }
 
+    @Test mutating func `a lifted delay is a finding only after the comparison`() {
+        directory.standby?.delay = .seconds(3_600)
+        directory.standby?.wishes.until = .newest
+        let start = Timestamp(Sample.time)
+        directory.standby?.wishes.comparison = start
+        #expect(kinds == [])
+        directory.standby?.comparison = .init(of: start, beganAt: start)
+        #expect(kinds == [.standbyBehind])
+    }
+
     @Test mutating func `the backup of a standby is late only if its agent does not keep up`() {
         addBackup(secondsOld: 60)
         #expect(kinds == [], "the new state has only just arrived")

@@ -71,6 +71,7 @@ long_drills() {
     step "run all drills and their controls" deploy/drills/all
     step "drill a pair as a deployed one" deploy/drills/deployed-pair
     step "run the controls of these drills" deploy/drills/deployed-pair --negative-control
+    step "test a pair with other features" Tests/Standby/run
     step "drill the recovery key" deploy/drills/recovery-key
     step "run the control of the recovery key" deploy/drills/recovery-key --negative-control
     step "draw operators' steps with keys" Tests/Custody/run

@@ -169,8 +169,9 @@ struct HostFiles {
         var rules: [String] = ["/usr/share/tenon/alerts.yml"]
         if deployment.gateway != nil { rules.append("/usr/share/tenon/gateway-alerts.yml") }
         let receivers = deployment.monitor.alertmanagers
-        // Both servers of a pair send equal alerts, which an Alertmanager joins.
-        let console = httpEndpoints(of: deployment.clustersOfFile[0])[0]
+        // Both servers of a pair send alerts, which an Alertmanager joins if their labels are equal.
+        let relabeling: JSON = [["action": "labeldrop", "regex": "tenon_runbooks"]]
+        let console = httpEndpoints(of: deployment)[0]
         return [
             "global": [
                 "scrape_interval": "5s", "evaluation_interval": "5s",
@@ -180,7 +181,8 @@ struct HostFiles {
             ],
             "rule_files": .strings(rules),
             "alerting": [
-                "alertmanagers": receivers.isEmpty ? [] : [["static_configs": targets(receivers)]]
+                "alert_relabel_configs": deployment.partner == nil ? [] : relabeling,
+                "alertmanagers": receivers.isEmpty ? [] : [["static_configs": targets(receivers)]],
             ],
             "scrape_configs": jobs(certificates: "certs"),
         ]

@@ -55,11 +55,8 @@ struct SingleRequest: Arrival {
     }
 
     mutating func check(_ side: SideCheck, _ requests: ClientRequests) throws(Stop) {
-        // After a recovery, the tablets may lack writes below the mark.
-        if !side.isPrimary, let progress = requests.cluster.directory.standby,
-            progress.epoch == request.header.epoch
-        {
-            mark = progress.readAt
+        if !side.isPrimary {
+            mark = requests.cluster.directory.standby?.mark(in: request.header.epoch)
         }
         let time = requests.loop.clock.time
         guard let answer = side.answer(to: &request, readAt: mark ?? .zero, at: time) else {

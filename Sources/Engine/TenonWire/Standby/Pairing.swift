@@ -114,6 +114,9 @@ package struct Pairing: Hashable, Sendable {
 
     /// Returns the number that HTTP clients follow. A higher term beats each recovery (Rule C14).
     package func rank(in epoch: Epoch) -> Epoch { Epoch(UInt64(term) << 32 | epoch.rawValue) }
+
+    /// Returns the term in a ``rank(in:)``.
+    package static func term(in rank: Epoch) -> UInt32 { UInt32(rank.rawValue >> 32) }
 }
 
 extension Pairing.Takeover: WireValue {
@@ -196,5 +199,16 @@ extension ByteReader {
         let term = try uint32()
         guard term <= Pairing.termMax else { throw .malformed("term \(term)") }
         return term
+    }
+}
+
+extension Directory {
+    /// The number of addresses that a cluster records of its partner.
+    private static let partnerAddressesMax = 9
+
+    /// The ``Pairing/partnerEndpoints`` by which a partner finds this cluster.
+    package var endpointsForPartner: String {
+        nodes.filter { $0.state != .leaving }.prefix(Self.partnerAddressesMax).map(\.address)
+            .joined(separator: ",")
     }
 }

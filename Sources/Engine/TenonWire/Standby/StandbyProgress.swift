@@ -73,6 +73,10 @@ package struct StandbyProgress: Hashable, Sendable {
         isCopying || epoch != self.epoch || wishes.copy > copiedAt
     }
 
+    /// Returns the version for readers; zero for none. After a recovery, the tablets may lack writes
+    /// below ``readAt``.
+    package func mark(in epoch: Epoch) -> Timestamp { epoch == self.epoch ? readAt : .zero }
+
     /// Whether the newest values are those of the primary at ``through``.
     package func isWhole(in epoch: Epoch) -> Bool {
         readAt > .zero && through == target && !isCopying && epoch == self.epoch

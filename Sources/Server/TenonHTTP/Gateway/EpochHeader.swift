@@ -1,5 +1,6 @@
 import NIOHTTP1
 import TenonCore
+import TenonWire
 
 /// The header by which programs follow the newest epoch (Rule C14).
 ///
@@ -29,7 +30,7 @@ enum EpochHeader {
                     + "epoch \(known)")
         }
         // The request may repeat a write that the old primary has run (Rule B10).
-        guard own.rawValue >> 32 <= max(known.rawValue >> 32, 1) else {
+        guard Pairing.term(in: own) <= max(Pairing.term(in: known), 1) else {
             throw Response(
                 .serviceUnavailable, error: "unavailable",
                 "this cluster was promoted to epoch \(own): name it in \(name), but repeat no write "

@@ -103,10 +103,12 @@ package struct PairState: Sendable {
             return time < quiet ? nil : behind("no follower runs", "start `tenon standby run`")
         }
         guard progress.problem.isEmpty else {
-            return behind("the follower has stopped", progress.problem)
+            return behind("the follower reports a problem", progress.problem)
         }
         guard progress.readAt > .zero else { return nil }
-        if progress.delay > .zero, progress.wishes.until ?? .zero > Timestamp(time) {
+        // A switch-over lifts the delay for its comparison, which can take hours.
+        let isComparing = progress.wishes.comparison > progress.comparison?.beganAt ?? .zero
+        if progress.delay > .zero, progress.wishes.until ?? .zero > Timestamp(time), !isComparing {
             return behind(
                 "a promotion has lifted the delay",
                 "finish it, or run `tenon standby switch-over --take-back`")

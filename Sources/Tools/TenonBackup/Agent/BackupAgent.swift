@@ -373,7 +373,7 @@ package struct BackupAgent {
         try BackupAgent.require(directory.epoch, isNotBefore: catalog)
         pairing = directory.pairing.flatMap { $0.isPaired ? $0 : nil }
         // A standby has whole rounds only at the marks of its epoch (Rule B9).
-        let mark = directory.standby.map { $0.epoch == directory.epoch ? $0.readAt : .zero }
+        let mark = directory.standby?.mark(in: directory.epoch)
         guard mark ?? .newest > catalog.newest ?? .zero else { throw StandbyUnchanged() }
         let listed = directory.keyspaces
         let ended = Set(directory.drops.filter(isCopied).map(\.keyspace))

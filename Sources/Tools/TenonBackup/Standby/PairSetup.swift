@@ -4,9 +4,6 @@ package import TenonWire
 
 /// Makes an empty cluster the standby of another one, or changes the settings of their pair.
 package struct PairSetup {
-    /// The number of addresses that a cluster records of its partner.
-    private static let addressesMax = 9
-
     private let clusters: [(client: TenonClient, directory: Directory)]
 
     /// Whether the followers need a key.
@@ -68,11 +65,10 @@ package struct PairSetup {
     package func run(follower: String, recipient: RecoveryRecipient?) async throws {
         let term = max(clusters[0].directory.pairing?.term ?? 0, 1)
         for (own, other) in [(1, 0), (0, 1)] {
-            let nodes = clusters[other].directory.nodes.filter { $0.state != .leaving }
-            let addresses = nodes.prefix(Self.addressesMax).map(\.address).joined(separator: ",")
+            let partner = clusters[other].directory
             var pairing = Pairing(
                 own == 0 ? .primary : .standby, term: term - UInt32(own),
-                partner: clusters[other].directory.cluster, at: addresses,
+                partner: partner.cluster, at: partner.endpointsForPartner,
                 follower: follower)
             pairing.recipient = recipient
             let client = clusters[own].client

@@ -7,9 +7,6 @@ package enum PairPlan {
     /// One of the clusters, as the file and as the cluster itself describe it.
     package typealias Member = (deployment: Deployment, cluster: Convergence.Cluster)
 
-    /// The number of addresses that `tenon standby create` records of a partner.
-    private static let addressesMax: Int = 9
-
     /// Returns the arguments of the command for the primary; nil if the pair matches the file.
     ///
     /// - Parameter fingerprint: that of the folder's key of the pair; nil without this file.
@@ -22,16 +19,11 @@ package enum PairPlan {
             let hasKey = fingerprint != nil && pairing.recipient?.fingerprint == fingerprint
             return pairing.partner == partner.cluster.directory.cluster
                 && pairing.follower == Principal.follower && (hasKey || !isEncrypted)
-                && pairing.partnerEndpoints == Self.addresses(in: partner.cluster.directory)
+                && pairing.partnerEndpoints == partner.cluster.directory.endpointsForPartner
         }
         guard !isCurrent else { return nil }
         return ["standby", "create", "--to=" + standby.deployment.endpoints]
             + (isEncrypted ? ["--keys=" + folder.pairKey.path] : [])
-    }
-
-    private static func addresses(in directory: Directory) -> String {
-        directory.nodes.filter { $0.state != .leaving }.prefix(addressesMax).map(\.address)
-            .joined(separator: ",")
     }
 }
 

@@ -162,10 +162,12 @@ struct DeployApply: AsyncParsableCommand {
         async throws -> Outcome
     {
         var result = Outcome(commands: commands)
-        let plans = try members.map {
+        // A standby must create a new keyspace before its follower does, to give it its placement.
+        let ordered = members.allSatisfy(\.cluster.isPaired) ? members.reversed() : members
+        let plans = try ordered.map {
             try Convergence($0.deployment, in: folder, $0.cluster, consent)
         }
-        for (member, plan) in zip(members, plans) {
+        for (member, plan) in zip(ordered, plans) {
             let keys = member.keys
             if !dryRun, !plan.commands.isEmpty, member.deployment.partner != nil {
                 Console.note("on the \(member.deployment.side) cluster:")

@@ -62,12 +62,8 @@ package struct DrilledPair: Sendable {
             if let problem = PairState(side.pairing, of: side.directory, at: now).problems.first {
                 throw InputError("the pair is not ready, because \(problem.text)")
             }
-            do throws(InputError) {
-                try side.directory.requireApproval(
-                    of: GuardedAction(.promote), for: side.client.certifiedName, at: now)
-            } catch {
-                throw InputError("in cluster \(side.directory.cluster), \(error)")
-            }
+            let end = now.later(by: .seconds(drill.settings.seconds))
+            try side.requirePromotion(at: end)
         }
         guard new.progress.readAt > .zero, !new.progress.isCopying else {
             throw InputError("the standby has no whole copy yet: see `tenon standby status`")
@@ -100,6 +96,18 @@ package struct DrilledPair: Sendable {
                 guard error.kind == .denied else { continue }
                 throw InputError("the fail-back must export \(keyspace.name), but \(error.message)")
             }
+        }
+    }
+}
+
+extension Side {
+    /// Throws unless the two-person rule lets the client promote this cluster at `time`.
+    func requirePromotion(at time: WallTime) throws(InputError) {
+        do {
+            try directory.requireApproval(
+                of: GuardedAction(.promote), for: client.certifiedName, at: time)
+        } catch {
+            throw InputError("in cluster \(directory.cluster), \(error)")
         }
     }
 }

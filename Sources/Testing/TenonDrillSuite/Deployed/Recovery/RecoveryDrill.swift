@@ -77,7 +77,9 @@ package struct RecoveryDrill: Sendable {
 
     private var steps: [String] {
         let end = [
-            "after \(settings.seconds) s, switch back", "the writes of ALL programs pause twice",
+            "after \(settings.seconds) s, compare both sides again, and switch back",
+            "the writes of ALL programs pause twice",
+            "a program that knows only one cluster stops until the end of the second comparison",
         ]
         return switch kind {
         case .switchOver: ["compare both sides, and switch over"] + end

@@ -152,6 +152,8 @@ struct RoleExchange {
         var back = try await drill.patiently {
             let promotion = try await change(to: pair.primary, from: pair.standby)
             try await promotion.rehearseSwitchOver()
+            // The approval can have expired during the first comparison.
+            try promotion.new.requirePromotion(at: try await pair.primary.wallTime())
             return promotion
         }
         let start = DrillClock.now

@@ -64,11 +64,13 @@ struct UndoRehearsal {
 
     /// Makes sure that an undo with a backup finds these writes there.
     private func awaitBackups(of versions: [Version]) async throws {
-        guard drill.backup != nil, let last = versions.max() else { return }
+        guard let last = versions.max(),
+            let target = try await drill.openBackup(of: client.describe().cluster)
+        else { return }
         try await drill.patiently {
-            let backups = try await client.describeAtLeader().backups
-            guard backups.contains(where: { $0.completeThrough < last }) else { return }
-            throw InputError("a backup has no round with the last writes yet")
+            let windows = try await Catalog.existing(.outline, in: target).windows()
+            guard windows.last?.upperBound ?? .zero < last else { return }
+            throw InputError("the backup has no round with the last writes yet")
         }
     }
 

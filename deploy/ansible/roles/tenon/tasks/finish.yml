@@ -42,6 +42,12 @@
   when: tenon_groups | length == 2 and not tenon_for_restore | bool
   run_once: true
 
+- name: Fail while no cluster takes writes
+  ansible.builtin.fail:
+    msg: A promotion is unfinished, and no client can write. See `tenon standby status`.
+  when: (tenon_status.stdout | from_json).findings | selectattr('kind', 'eq', 'promotionUnfinished') | list | length > 0
+  run_once: true
+
 - name: Fail while the --ack of a keyspace is lifted
   ansible.builtin.fail:
     msg: "{{ tenon_apply.stderr_lines | last }}"
