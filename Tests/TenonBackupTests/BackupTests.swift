@@ -196,6 +196,7 @@ import Testing
         let cluster = try await wideCluster()
         var settings = BackupAgent.Settings()
         (settings.fileBytes, settings.bytesPerSecond) = (fileBytes, 0)
+        settings.every = .days(1)
         var agent = try await BackupAgent(from: cluster, to: target, settings)
         for _ in 0..<3 {
             try await cluster.write(20)
@@ -225,6 +226,7 @@ import Testing
         let cluster = try await wideCluster()
         var settings = BackupAgent.Settings()
         settings.bytesPerSecond = 0
+        settings.every = .days(1)
         var agent = try await BackupAgent(from: cluster, to: target, settings)
         func plan() async throws -> RestorePlan {
             let version = try await complete(&agent)

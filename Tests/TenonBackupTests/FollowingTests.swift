@@ -31,6 +31,8 @@ import Testing
             }
             var settings = BackupAgent.Settings()
             (settings.bytesPerSecond, settings.fullEvery) = (0, .seconds(60))
+            // No deadline may cut a round, however slow the machine is.
+            settings.every = .days(1)
             agent = try await BackupAgent(from: cluster, to: target, settings)
             position = try await agent.runRound().through
             for id in await cluster.keyspaces(at: position) { values[id] = await content(of: id) }

@@ -35,6 +35,7 @@ struct UndoStage {
         try await cluster.write(first.map { .put($0.key, $0.value) }, to: .default)
         var settings = BackupAgent.Settings()
         (settings.fileBytes, settings.bytesPerSecond) = (1, 0)
+        settings.every = .days(1)
         agent = try await BackupAgent(from: cluster, to: target, settings)
         try await backUp()
     }

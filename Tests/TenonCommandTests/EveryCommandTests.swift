@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import TenonServer
+import TenonTerminal
 import TenonTestTraits
 import TenonText
 import Testing
@@ -9,13 +10,13 @@ import Testing
 
 /// Rules for all options of all commands, including those that do not exist yet.
 @Suite(.waits) struct EveryCommandTests {
-    private struct Argument: Decodable {
-        struct Name: Decodable { var kind, name: String }
+    private struct Argument: Decodable, Equatable {
+        struct Name: Decodable, Equatable { var kind, name: String }
 
         var kind: String
         var isOptional, isRepeating: Bool
         var names: [Name]?
-        var valueName: String?
+        var valueName, abstract: String?
         var allValues: [String]?
 
         var spellings: [String] {
@@ -29,7 +30,7 @@ import Testing
     }
 
     private struct Command {
-        private struct Help: Decodable {
+        struct Help: Decodable {
             struct Part: Decodable { var arguments: [Argument]? }
             var command: Part
         }
@@ -75,26 +76,33 @@ import Testing
     /// Returns whether a reader needs the unit; nil if it reads no times. A reader of times is one
     /// that tells `41s` from `41q`.
     private func needsUnit(_ refusal: (String) -> String) -> Bool? {
-        var answers: [String] = []
-        for value in ["41s", "41q", "41"] {
-            answers.append(refusal(value).replacing(/41[sq]?/, with: ""))
-        }
-        return answers[0] == answers[1] ? nil : answers[2] == answers[1]
+        func answer(to value: String) -> String { refusal(value).replacing(/41[sq]?/, with: "") }
+        let malformed = answer(to: "41q")
+        return answer(to: "41s") == malformed ? nil : answer(to: "41") == malformed
     }
 
     @Test func `no argument takes a time without its unit`() throws {
         var times: Set<String> = []
+        // Parsing is slow, so only one command checks the options of the connection.
+        let connection = try JSONDecoder().decode(
+            Command.Help.self, from: Data(ConnectionOptions._dumpHelp().utf8)
+        ).command.arguments
         for command in try Command.all() {
             for (place, argument) in command.arguments.enumerated() where argument.kind != "flag" {
                 let name = "\(command.path) \(argument.spellings.first ?? "<>")"
-                guard let needsUnit = needsUnit({ command.refusal(of: $0, at: place) })
+                let isRepeated =
+                    command.path != "tenon get" && connection?.contains(argument) == true
+                guard !isRepeated, let needsUnit = needsUnit({ command.refusal(of: $0, at: place) })
                 else { continue }
                 #expect(needsUnit, "\(name) takes a bare number")
                 times.insert(name)
             }
         }
         // The walk finds each way of reading a time: a type, a transformation and a validation.
-        let known = ["tenon backup prune --keep", "tenon put --ttl", "tenon keyspace lifetime <>"]
+        let known = [
+            "tenon backup prune --keep", "tenon put --ttl", "tenon keyspace lifetime <>",
+            "tenon get --timeout",
+        ]
         #expect(times.isSuperset(of: known), "\(times.sorted())")
     }
 

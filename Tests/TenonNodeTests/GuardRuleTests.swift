@@ -130,7 +130,7 @@ import Testing
             let keys = KeyInterval(lower: "", upper: nil)
             let bodies: [RequestBody] =
                 kind == .export
-                ? [scan, .backup(BackupRequest(.present, of: keys, after: nil, through: .zero))]
+                ? [scan, .backup(BackupRequest(.values, of: keys, after: nil, through: .zero))]
                 : [client.write(all), client.write(hidden)]
             return bodies.count { cluster.call($0, as: client).isDenied }
         }

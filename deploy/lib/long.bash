@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The parts of `deploy/test --long`: all checks that CI omits. Each part builds what it needs.
+# The parts of `deploy/test --long`: all checks that `--all` omits. Each part builds what it needs.
 # The parts run one after another, because many of them judge real time.
 
 # shellcheck disable=SC2034 # deploy/test reads it.

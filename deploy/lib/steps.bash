@@ -6,6 +6,8 @@
 
 logs=${logs:?name a folder for the logs}
 lanes=()
+# The only group of slow steps that runs; empty for all groups.
+group=
 
 # Runs the command $2… under the name $1. If the command fails, prints its output and exits.
 step() {
@@ -28,6 +30,11 @@ step() {
     fi
     printf '%-6s %5d s  %s\n' "$verdict" $((SECONDS - begin)) "$name" | tee -a "$logs/times"
     [ $status -eq 0 ] || exit 1
+}
+
+# Runs the step $2…, which belongs to the group $1.
+step_of() {
+    if [ "${group:-$1}" = "$1" ]; then step "${@:2}"; fi
 }
 
 # Prints the title $2, the first failed tests in the log $1, and the place of a crash.
