@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import re
 import secrets
 import shutil
 import signal
@@ -45,9 +46,15 @@ class Pair(Cluster):
     def kill_follower(self):
         os.kill(int((self.second / "follower.pid").read_text().split()[0]), signal.SIGKILL)
 
+    def recover_from_n3(self, folder):
+        self.tenon("cluster", "kill", "n1", "n2", "--dir", folder)
+        recover = "recover", "--dir", folder, "--lost", "n1,n2"
+        plan = run(*self.command(*recover), env=self.environment, status=None)
+        self.tenon(*recover, "--confirm", re.search("--confirm '(.*)'", plan.stdout + plan.stderr)[1])
+
     def fill(self, prefix, count, size=100, keyspace="default"):
         lines = (json.dumps({"key": f"{prefix}{n:05}", "value": secrets.token_hex(size // 2)}) + "\n" for n in range(count))
-        list(self.lines("import", "-", "--format", "ndjson", "--keyspace", keyspace, feed=lines))
+        list(self.lines("import", "-", "--format", "ndjson", "--replace", "--keyspace", keyspace, feed=lines))
 
 
 class Features(unittest.TestCase):
@@ -74,6 +81,7 @@ class Features(unittest.TestCase):
         pair = self.pair("--nodes", 3)
         load = pair.background("bench", "--workload", "put", "--rate", 500, "--keys", 2000, "--seconds", 12,
                                "--keep-keys", "--key-prefix", "k/")
+        self.addCleanup(load.wait)
         self.addCleanup(load.kill)
         turn = 0
         while load.poll() is None:
@@ -159,8 +167,7 @@ class Features(unittest.TestCase):
         pair.fill("b", 200)
         pair.tenon("delete", "--prefix", "a0000")
         pair.await_standby()
-        pair.control_standby("kill", "n1", "n2")
-        pair.tenon("recover", "--dir", pair.second, "--lost", "n1,n2", "--yes")
+        pair.recover_from_n3(pair.second)
         self.assert_equal_sides(pair)
 
     def test_a_recovery_of_the_primary_asks_for_a_resync(self):
@@ -169,8 +176,7 @@ class Features(unittest.TestCase):
         pair.control("kill", "n3")
         pair.tenon("put", "lost", 1)
         pair.await_standby()
-        pair.control("kill", "n1", "n2")
-        pair.tenon("recover", "--dir", pair.folder, "--lost", "n1,n2", "--yes")
+        pair.recover_from_n3(pair.folder)
         eventually(lambda: "tenon standby resync" in pair.problems(), pause=0.5)
         self.assertEqual(pair.standby("get", "lost", "--stale"), "1")
         pair.standby("standby", "resync")
