@@ -34,8 +34,17 @@ class Standby(ClusterTest):
         pair.cut()
         gateway.process.send_signal(signal.SIGCONT)
         revisions += put("lost"), put("lost")
+        # A list takes the gateway's second client, which can notice the promotion later than the first.
+        listing = *etcdctl, "get", "", "--prefix", "--keys-only"
+        self.assertIn("lost", run(*listing).stdout.split())
         pair.promote()
+
+        def has_left_old_primary() -> bool:
+            read = run(*etcdctl, "get", "lost", status=None)
+            return read.returncode == 0 and not read.stdout
+
+        eventually("the gateway uses the new primary", has_left_old_primary)
         revisions.append(put("after"))
         self.assertEqual(revisions, sorted(set(revisions)))
         run(*etcdctl, "lease", "revoke", lease)
-        self.assertEqual(run(*etcdctl, "get", "", "--prefix", "--keys-only").stdout.split(), ["after", "there"])
+        self.assertEqual(run(*listing).stdout.split(), ["after", "there"])

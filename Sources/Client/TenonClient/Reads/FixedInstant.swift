@@ -1,27 +1,32 @@
 internal import TenonCore
 internal import TenonWire
 
+extension TenonClient {
+    /// The cluster and the epoch to which a version belongs.
+    ///
+    /// After a forced promotion or a recovery, the abandoned nodes can still issue versions. Their
+    /// successors have the same numbers, and cannot tell them from their own (Rules B10, C14).
+    package struct History: Equatable, Sendable {
+        fileprivate let cluster: ClusterID?
+        fileprivate let epoch: Epoch?
+    }
+
+    /// The history that the client follows. It changes before the first data of another one arrives.
+    package var history: History {
+        let directory = loop.directory
+        return History(cluster: directory?.cluster, epoch: directory?.epoch)
+    }
+}
+
 /// A version for several reads, with the history that has issued it.
-///
-/// After a forced promotion or a recovery, the abandoned nodes can still issue versions. The new
-/// primary has the same numbers, and cannot tell them from its own (Rules B10, C14).
 struct FixedInstant {
     let version: Version
-    private let cluster: ClusterID?
-    private let epoch: Epoch?
+    let history: TenonClient.History
 
     /// Takes a version that `client` has just received.
     init(_ version: Version, from client: TenonClient) {
-        let directory = client.loop.directory
         self.version = version
-        cluster = directory?.cluster
-        epoch = directory?.epoch
-    }
-
-    /// Whether all answers so far have come from the history of the version.
-    func isKept(by client: TenonClient) -> Bool {
-        let directory = client.loop.directory
-        return cluster == directory?.cluster && epoch == directory?.epoch
+        history = client.history
     }
 
     /// Returns the result of reads at the version.
@@ -31,7 +36,7 @@ struct FixedInstant {
         async throws -> Result
     {
         let result = try await body(version)
-        guard isKept(by: client) else {
+        guard client.history == history else {
             throw TenonError(
                 .historyGone, .notApplied,
                 "a promotion or a recovery has ended the snapshot: read the keys again")

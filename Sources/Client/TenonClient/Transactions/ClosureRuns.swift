@@ -51,7 +51,7 @@ struct ClosureRuns {
             let view = scope.view
             let writes = if case .success = result { view.writes } else { [Operation]() }
             if writes.isEmpty, let moment, moment.view.knowsReads(of: view),
-                moment.instant.isKept(by: keyspace.client)
+                moment.instant.history == keyspace.client.history
             {
                 return (try result.get(), nil)
             }

@@ -29,8 +29,16 @@ protocol RowStore: Sendable {
     func write(_ steps: [Operation], if conditions: [KeyCondition]) async throws -> Timestamp?
 }
 
+/// Rows behind a client, which follows each promotion and each recovery.
+protocol FollowingRows: RowStore {
+    associatedtype History: Equatable, Sendable
+
+    /// The history that the client follows now.
+    var history: History { get }
+}
+
 /// A keyspace of a cluster that is fit for gateways.
-package struct ClusterRows: RowStore {
+package struct ClusterRows: FollowingRows {
     /// The number of pauses for which a call waits while the cluster or a quota refuses it.
     private static let pausesMax = 100
     private static let pause = Duration.milliseconds(100)
@@ -80,6 +88,8 @@ package struct ClusterRows: RowStore {
                 + "`tenon keyspace create \(name) --split-above never`, and allow the gateway "
                 + "'\(name): read,write,export'")
     }
+
+    var history: TenonClient.History { client.history }
 
     func origin() async throws -> Bytes {
         let directory = try await client.describe()

@@ -75,8 +75,8 @@ package final class Candidate: Sendable {
     private static let lookInterval = Succession.lookInterval
     private static let pulseInterval = Duration.milliseconds(500)
 
-    private let rows: any RowStore
-    private let sideRows: any RowStore
+    private let rows: ClusterRows
+    private let sideRows: ClusterRows
     private let roster: Roster
     private let url: String
     private let process = UInt64.random(in: 0 ... .max)
@@ -140,11 +140,13 @@ package final class Candidate: Sendable {
         }
         if let role { return front.adopt(role) }
         guard state.withLock({ $0.mayClaim }) else { return }
-        if let tenure = try await claim(after: found) { try await serve(tenure) }
+        let bound = BoundRows(rows)
+        guard let tenure = try await claim(bound, after: found) else { return }
+        try await serve(tenure, sideRows: bound.reading(through: sideRows))
     }
 
     /// Returns nil if `owner` or `pulse` has changed since the look. A standby then keeps its relays.
-    private func claim(after found: [StoredValue?]) async throws -> Tenure? {
+    private func claim(_ rows: some RowStore, after found: [StoredValue?]) async throws -> Tenure? {
         let same: [Condition] = found.map { $0.map { .version($0.version) } ?? .absent }
         do {
             return try await Tenure(
@@ -162,7 +164,7 @@ package final class Candidate: Sendable {
         state.withLock { $0.lastProbe = (url, isReachable) }
     }
 
-    private func serve(_ tenure: Tenure) async throws {
+    private func serve(_ tenure: Tenure, sideRows: some RowStore) async throws {
         let service = EtcdService()
         state.withLock { state in
             state.service = service
