@@ -70,6 +70,11 @@ struct StandbyCommandTests {
             let done = try await first.tenon(arguments: switchOver)
             try #require(done.output.contains("no write is lost"), "\(done)")
 
+            for repeated in [switchOver, switchOver + ["--dry-run"]] {
+                let result = try await first.tenon(arguments: repeated)
+                #expect(result.output.contains("was the primary already"), "\(result)")
+            }
+
             let both = ["--endpoints", first.endpoints + "," + second.endpoints]
             #expect(
                 try await clerk.tenon(arguments: ["get", "--keyspace", "shop", "new"] + both)
@@ -157,6 +162,10 @@ struct StandbyCommandTests {
             #expect(saved.contains(#""key":"changed","value":"2""#), "\(saved)")
             #expect(saved.contains(#""key":"deleted","deleted":true,"kept":"1""#), "\(saved)")
             #expect(try await first.succeed("scan", "--stale") == "changed\t1\ndeleted\t1\n")
+
+            let promoted = try await second.succeed(
+                "standby", "promote", "--to", second.endpoints, "--yes")
+            #expect(promoted.contains("was the primary already"))
 
             let undo = try await second.failure(
                 "undo", "--prefix", "c", "--since", "2020-01-01T00:00:00Z", "--dry-run")

@@ -61,7 +61,10 @@ struct FailBackCommand: AsyncParsableCommand {
                 if let saved { Console.note(saved) }
                 throw Exit.unknown.reporting("\(error); then repeat the command")
             }
-            let lines = [saved, "the cluster is the standby"].compactMap(\.self)
+            let lines = [
+                saved ?? "no file is written, because the cluster had its role already",
+                "the cluster is the standby",
+            ]
             try show(count, in: count == nil ? nil : save, lines.joined(separator: "\n"))
         }
     }

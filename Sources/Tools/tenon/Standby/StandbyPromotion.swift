@@ -32,21 +32,22 @@ extension StandbyCommand {
 
         func run() async throws {
             try await options.run(needsApproval: !takeBack, needsPartner: true) { promotion in
+                let unchanged = options.remark(ifPrimary: promotion.new)
                 guard !takeBack else {
                     guard try await promotion.takeBack() else {
                         throw InputError(
                             "the cluster is the primary already: repeat without --take-back")
                     }
-                    return "the switch-over is taken back"
+                    return "no switch-over is under way now, and the primary is the same as before"
                 }
                 guard !options.dryRun else {
                     try await promotion.rehearseSwitchOver()
-                    return "the switch-over can run; it first compares both sides"
+                    return unchanged ?? "the switch-over can run; it first compares both sides"
                 }
                 try await promotion.switchOver(patience: wait?.duration ?? .seconds(30))
                 return promotion.pause.map {
                     "no write is lost; writes paused for \(JSON.decimal($0.inSeconds, digits: 1).text) s"
-                } ?? "the switch-over is complete"
+                } ?? unchanged ?? "the switch-over is complete"
             }
         }
     }
@@ -79,15 +80,17 @@ extension StandbyCommand {
 
         func run() async throws {
             try await options.run(needsApproval: true, needsPartner: false) { promotion in
+                let unchanged = options.remark(ifPrimary: promotion.new)
                 guard !options.dryRun else {
                     try await promotion.rehearseForce(at: at?.version)
-                    guard promotion.new.pairing.role == .standby else { return nil }
+                    guard promotion.new.pairing.role == .standby else { return unchanged }
                     let newest = promotion.new.progress.newest
                     return "the promotion would lose the writes after "
                         + min(at?.version ?? newest, newest).text
                 }
                 return try await promotion.force(at: at?.version)
-                    ? "to make the old primary the standby, run `tenon standby fail-back` for it"
+                    ? unchanged
+                        ?? "to make the old primary the standby, run `tenon standby fail-back` for it"
                     : "the old primary may still take writes: shut it down, or let its follower read "
                         + "the backup of this cluster"
             }
@@ -101,6 +104,12 @@ struct PromotionOptions: ParsableArguments {
     @OptionGroup var connection: ConnectionOptions
     @Flag(help: "Check the clusters, but change nothing.") var dryRun = false
     @OptionGroup var output: Output
+
+    /// Returns the result of a repeated command, or of one with the wrong cluster in --to.
+    func remark(ifPrimary side: Side) -> String? {
+        side.pairing.role == .primary
+            ? "the cluster in --to was the primary already: see `tenon standby status`" : nil
+    }
 
     /// - Parameter body: returns the last line of the result.
     func run(
