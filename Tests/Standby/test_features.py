@@ -154,6 +154,7 @@ class Features(unittest.TestCase):
         self.addCleanup(follower.kill)
         good = pair.tenon("put", "alice", 100).split()[1]
         pair.tenon("delete", "--prefix", "a")
+        # Without its delay, the follower would apply several rounds in this time.
         time.sleep(3)
         self.assertNotIn("alice", pair.standby("scan", "--stale"))
         pair.tenon("standby", "promote", "--to", pair.endpoints(pair.second), "--at", good, "--yes")
@@ -201,6 +202,7 @@ class Features(unittest.TestCase):
         before = pair.standby("scan", "--stale")
         subprocess.run(["cp", "--sparse=never", "/dev/zero", disk / "other"], check=False, capture_output=True)
         self.assertEqual(shutil.disk_usage(disk).free, 0)
+        # The node adapts its ballast once a second.
         time.sleep(3)
         pair.fill("b", 200, size=20_000)
         eventually(lambda: "disk" in pair.problems(), pause=0.5)
