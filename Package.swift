@@ -287,8 +287,9 @@ let tools: [Target] = [
         name: "tenon",
         dependencies: wholeNode + [
             "TenonAudit", "TenonAuthority", "TenonBackup", "TenonClient", "TenonDataCommands",
-            "TenonDeploy", "TenonDrillSuite", "TenonFolders", "TenonKeys", "TenonLocalCluster",
-            "TenonOperations", "TenonRecovery", "TenonReports", "TenonSecurity", "TenonServer",
+            "TenonDeploy", "TenonDrillSuite", "TenonFolders", "TenonHTTP", "TenonKeys",
+            "TenonLocalCluster", "TenonOperations", "TenonRecovery", "TenonReports",
+            "TenonSecurity", "TenonServer",
             "TenonTerminal", "TenonText", .argumentParser, .logging, .unixSignals, .subprocess,
             .systemPackage,
         ]),

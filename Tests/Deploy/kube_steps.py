@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any, cast
 
 from cluster import ROOT, TENON
-from commands import PATIENCE, Failure, eventually, run
+from commands import Failure, eventually, run
 from hosts import Hosts
 from kube_cluster import REGION, ZONES, Kubernetes
 from writer import Writer
@@ -150,7 +150,7 @@ class Generated(Operator):
             lines = self.shell(f"tenon deploy apply {options}", status).splitlines()
         steps = [line.removeprefix("next: ") for line in lines if line.startswith("next: ")]
         for step in steps:
-            self.shell(step)
+            self.shell(step.replace("/usr/share/tenon/kubernetes", f"{ROOT}/deploy/kubernetes"))
         return steps
 
     def start(self) -> None:
@@ -195,14 +195,14 @@ class Generated(Operator):
     def restart(self) -> None:
         before = self.containers()
         self.shell("kubectl rollout restart statefulset/tenon")
-        self.shell(f"kubectl rollout status statefulset/tenon --timeout {3 * PATIENCE}s")
+        self.shell(f"{ROOT}/deploy/kubernetes/restart {NAMESPACE}")
         self.await_health(3)
         after = self.containers()
         expect([name for name in after if after[name] != before[name]],
                ["tenon-0", "tenon-1", "tenon-2"], "the restarted pods")
         births = [datetime.fromisoformat(pod["metadata"]["creationTimestamp"])
                   for pod in self.pods().values()]
-        gaps = [(low - high).total_seconds() for low, high in itertools.pairwise(births)]
+        gaps = [(late - early).total_seconds() for early, late in itertools.pairwise(births)]
         expect(min(gaps) >= 30, True, f"whether each pod has waited for the last one ({gaps})")
 
     def delete(self) -> None:
@@ -354,7 +354,7 @@ def released(operator: Operator) -> None:
         operator.shell(f"kubectl create secret generic {node} --from-file tenon-ca/{node}")
     operator.shell("kubectl create configmap tenon-founding --from-literal wait=3s")
     operator.shell(f"kubectl apply -f {ROOT}/deploy/kubernetes/tenon.yaml")
-    operator.await_pods(3)
+    operator.shell("kubectl wait statefulset/tenon --for=jsonpath=.status.readyReplicas=3 --timeout 5m")
     operator.shell("kubectl delete configmap tenon-founding")
     operator.kubernetes.environment.update(
         TENON_ENDPOINTS="127.0.0.1:7501", TENON_CERTS=f"{operator.folder}/tenon-ca/admin")

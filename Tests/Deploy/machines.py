@@ -22,7 +22,7 @@ ROOT = Path(__file__).resolve().parents[2]
 WORK = ROOT / ".build-deploy"
 DESK = "desk"
 RENDER = "tenon deploy render cluster.json"
-PLAYBOOK = "ansible-playbook -i tenon-deploy/inventory.json /usr/share/tenon/ansible/site.yml"
+ANSIBLE = "ansible-playbook -i tenon-deploy/inventory.json /usr/share/tenon/ansible"
 SMALL = {"segments": 16, "segment-bytes": "9MiB", "memory-bytes": "512MiB", "cores": 1}
 # The mounts exist only in the namespace of this script. $@ are the control groups.
 # A container may ask for the state of the clock, but lacks the capability to set it.
@@ -163,7 +163,7 @@ class Site:
         self[name].run(f"mkdir -m 700 .ssh; echo '{key}' > .ssh/authorized_keys", "ops")
 
     def open_desk(self):
-        """Boots a fresh desk, with the packages `tenon.deb` and `old.deb`."""
+        """Boots a fresh desk, with the packages `old.deb`, `tenon.deb` and `next.deb`."""
         if DESK not in self.machines:
             self.machines[DESK] = Machine(self.network, DESK, "office")
         self.provide(DESK)
@@ -172,7 +172,8 @@ class Site:
         host_key = (WORK / "debian/etc/ssh/ssh_host_ed25519_key.pub").read_text()
         (home / ".ssh/known_hosts").write_text(f"* {host_key}")
         shutil.copy(WORK / "new.deb", home / "tenon.deb")
-        shutil.copy(WORK / "old.deb", home / "old.deb")
+        for name in "old.deb", "next.deb":
+            shutil.copy(WORK / name, home)
         self[DESK].path("/etc/apt/apt.conf.d/yes").write_text('APT::Get::Assume-Yes "true";\n')
         self[DESK].run("chown -R ops: /home/ops")
 
@@ -203,25 +204,26 @@ class Site:
         command = self[DESK].command(f". tenon-deploy/env; exec {' '.join(words)} {self.client}", "ops")
         return self.network.spawn(DESK, *command, log=log, **streams)
 
-    def play(self, options="", *, fails=False):
+    def play(self, options="", *, fails=False, book="site"):
         """Renders the topology, runs the playbook, and returns its output."""
         self.save_file()
         self.shell(RENDER)
         begin = time.monotonic()
-        command = self[DESK].command(f"{PLAYBOOK} {options} 2>&1", "ops")
+        command = self[DESK].command(f"{ANSIBLE}/{book}.yml {options} 2>&1", "ops")
         done = run(*command, stdin=subprocess.DEVNULL, status=None)
         self.output += done.stdout
         (self.network.folder / "ansible.log").write_text(self.output)
-        print(f"\n{time.monotonic() - begin:5.0f} s  playbook {options}", end=" ", file=sys.stderr)
+        print(f"\n{time.monotonic() - begin:5.0f} s  {book}.yml {options}", end=" ", file=sys.stderr)
         if (done.returncode != 0) != fails:
             raise Failure(f"the playbook has exited with {done.returncode}:\n{done.stdout[-8000:]}")
         return done.stdout
 
-    def kill_play(self, options, *, task):
+    def kill_play(self, options, *, task, book="site"):
         """Kills the playbook with all its local processes, as soon as it begins `task`."""
         self.save_file()
         self.shell(RENDER)
-        command = self[DESK].command(f"PYTHONUNBUFFERED=1 {PLAYBOOK} {options} 2>&1", "ops")
+        script = f"PYTHONUNBUFFERED=1 {ANSIBLE}/{book}.yml {options} 2>&1"
+        command = self[DESK].command(script, "ops")
         play = self.network.spawn(DESK, *command, log="killed", stdout=subprocess.PIPE)
         output = ""
         for line in play.stdout:

@@ -24,9 +24,9 @@ ALL_FEATURES = {
     ],
     "settings": {"cores": 4},
     "keyspaces": [{"name": "accounts", "survive": "dc"}],
-    "backup": {"to": "s3://bank/main", "host": "h5", "endpoint": "https://s3.example"},
+    "backup": {"to": "s3://bank/main", "hosts": ["h5", "h1"], "endpoint": "https://s3.example"},
     "gateway": {"hosts": ["h2", "h3"]},
-    "monitor": {"host": "h5", "alertmanagers": ["10.0.9.1:9093"]},
+    "monitor": {"hosts": ["h5", "h2"], "alertmanagers": ["10.0.9.1:9093"]},
     "standby": {
         "hosts": [{"name": "s1", "address": "10.1.0.1", "city": "wuhan", "dc": "wh1", "nodes": 3}],
         "backup": {"to": "/mnt/shared/standby", "host": "s1", "shared": True},
@@ -116,8 +116,9 @@ class Files(unittest.TestCase):
         spoilt = copy / "roles/tenon/tasks/spoilt.yml"
         spoilt.write_text("---\n- name: Restart\n  ansible.builtin.command: reboot\n")
         # One run is slow enough, so it must find the planted fault and nothing else.
+        books = sorted(book.name for book in copy.glob("*.yml"))
         lint = "ansible-lint", "--offline", "--strict", "--profile=production", "--format=pep8"
-        done = self.ansible(*lint, "--nocolor", "site.yml", "roles/tenon", cwd=copy, status=2)
+        done = self.ansible(*lint, "--nocolor", *books, "roles/tenon", cwd=copy, status=2)
         self.assertRegex(done.stdout, r"\Aroles/tenon/tasks/spoilt.yml:2: no-changed-when.*\n\Z")
 
     def ansible(self, *command, **options):

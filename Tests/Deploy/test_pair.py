@@ -44,13 +44,13 @@ class Pair(SiteTest):
         site.file |= {
             "keyspaces": [{"name": "accounts", "survive": "dc", "retention": "1h"}],
             "persons": {"operator": "ops", "security": "keys", "auditor": "audit"},
-            "backup": {"to": "/mnt/shared/a", "host": "h1", "shared": True, "keep": "1h"},
+            "backup": {"to": "/mnt/shared/a", "hosts": ["h1", "h3"], "shared": True, "keep": "1h"},
         }
         site.install_at_desk()
         site.play(PACKAGE)
 
         profile = f"[default]\naws_access_key_id = {ACCESS_KEY}\naws_secret_access_key = {SECRET_KEY}"
-        site.shell(f"umask 077; echo '{profile}' > tenon-deploy/s3-credentials")
+        site.shell(f"umask 077; echo '{profile}' | tee tenon-deploy/s3-{{,reader-}}credentials")
         site.file |= {"standby": standby, "gateway": {"hosts": ["h2", "s1"]}}
         self.assert_refused(f"{PACKAGE} --limit tenon_standby", "not paired yet")
         self.assertIn("with a delay of 2.0 s", site.play(PACKAGE))

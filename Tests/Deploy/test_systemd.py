@@ -31,8 +31,8 @@ class SiteTest(unittest.TestCase):
         policy = {"survive": "dc", "replicas": 5, "ack": "city", "home": "=shanghai"}
         self.site.file |= {
             "keyspaces": [{"name": "accounts", **policy}],
-            "backup": {"to": "/srv/backup/main", "host": "h5", "every": "2s"},
-            "monitor": {"host": "h4"},
+            "backup": {"to": "/srv/backup/main", "hosts": ["h5", "h3"], "every": "2s"},
+            "monitor": {"hosts": ["h4", "h2"]},
         }
 
     def assert_healthy(self, *names):
@@ -72,11 +72,11 @@ class SiteTest(unittest.TestCase):
 
         eventually(is_complete, what="Prometheus scrapes every node", pause=1)
 
-    def await_backup(self):
+    def await_backup(self, host="h5"):
         """Waits for a round that begins after this call."""
 
         def rounds():
-            return self.site["h5"].run("journalctl --unit tenon-backup").count("can be restored")
+            return self.site[host].run("journalctl --unit tenon-backup").count("can be restored")
 
         wanted = rounds() + 2
         eventually(lambda: rounds() >= wanted, what="the backup continues", pause=1)
@@ -112,15 +112,14 @@ class NewCluster(SiteTest):
         self.assert_no_loss(writer)
         self.await_backup()
         self.lose_all_but("/srv/backup/main", "/home/ops/tenon-deploy/recovery.key")
-        site.play(f"{PACKAGE} -e tenon_for_restore=true")
+        restore = f"{PACKAGE} -e tenon_restore=main -e tenon_restore_keys=recovery.key"
+        self.assert_refused(restore, "-e tenon_confirm=restore")
         self.assertEqual(site["h5"].processes().keys(), {"tenon@h5"})
-        restore = "restore --from main --keys recovery.key --skip-expired"
-        restore += " --certs tenon-deploy/ca/admin"
-        self.assertIn("equal digests", site.tenon(restore))
+        self.assertIn("equal digests", site.play(f"{restore} -e tenon_confirm=restore"))
         site.tenon("cert client bank")
         self.assertEqual(writer.count_lost(), 0)
         self.assertEqual(site.tenon(f"get --keyspace accounts alice {site.client}"), "100")
-        site.play()
+        self.assert_idle(restore)
         self.await_backup()
         self.await_scrapes(5)
         self.assert_healthy(*names)
@@ -158,10 +157,9 @@ class NewCluster(SiteTest):
         logs = site.output + "".join(host.run("journalctl --all") for host in site.hosts())
         self.assertEqual([secret for secret in secrets if secret in logs], [])
         patterns = " ".join(f"-e {secret}" for secret in secrets)
-        services = {
-            "h4": ["tenon-prometheus 600 /etc/tenon-prometheus/certs/client.key"],
-            "h5": ["tenon-backup 600 /etc/tenon-backup/client.key"],
-        }
+        monitor = ["tenon-prometheus 600 /etc/tenon-prometheus/certs/client.key"]
+        agent = ["tenon-backup 600 /etc/tenon-backup/client.key"]
+        services = {"h2": monitor, "h4": monitor, "h3": agent, "h5": agent}
         for host in site.hosts():
             found = host.run(
                 f"grep -rlF -D skip {patterns} /etc /home /root /run /srv /tmp /usr/local /var"
@@ -184,11 +182,11 @@ class Members(SiteTest):
         writer, before = Writer(site), site["h1"].processes()
 
         site.add("h6", "beijing/bj1", nodes=2)
-        site.file["gateway"] = {"hosts": ["h6"]}
+        site.file["gateway"] = {"hosts": ["h6", "h2"]}
         site.kill_play(PACKAGE, task="Wait until the invited nodes answer")
         site.play(PACKAGE)
         self.assert_healthy("h1", "h2", "h3", "h4", "h5", "h6", "h6-2")
-        self.await_scrapes(7, gateways=1)
+        self.await_scrapes(7, gateways=2)
 
         site["h3"].cut_power()
         self.assert_refused("-e tenon_restart=true", "UNREACHABLE")
@@ -196,6 +194,7 @@ class Members(SiteTest):
         self.assert_refused(options, "h3 does not answer")
         site.drop("h3")
         site.add("h7", "shanghai/sh2")
+        site.file["backup"]["hosts"] = ["h5", "h7"]
         self.assert_refused(PACKAGE, "-e tenon_remove=h3")
         site.play(f"{PACKAGE} -e tenon_remove=h3")
         self.assert_healthy("h1", "h2", "h4", "h5", "h6", "h6-2", "h7")
@@ -237,7 +236,7 @@ class Upgrade(SiteTest):
     def test_the_previous_release_is_upgraded_although_the_playbook_is_killed(self):
         site, names = self.site, ["h1", "h2", "h3", "h4", "h5"]
         self.add_five_hosts()
-        site.file["gateway"] = {"hosts": ["h1", "h2"]}
+        site.file["gateway"] = {"hosts": ["h1", "h5"]}
         site.install_at_desk()
         site.play("-e tenon_package=old.deb")
         old, writer = self.upgrade_status(), Writer(site)

@@ -75,14 +75,38 @@ struct CanaryTests {
         #expect(
             try await cluster.comesToShow(
                 #""op":"put","keyspace":"default""#, "slow", "--json", "--last", "1000"))
-        for path in ["/metrics", "/v1/cluster", "/v1/overview", "/v1/events", "/v1/slow"] {
+        for path in [
+            "/metrics", "/v1/cluster", "/v1/overview", "/v1/events", "/v1/slow", "/v1/load",
+            "/v1/day",
+        ] {
             outputs.append(await curl(path, as: link[1], "--fail"))
+        }
+        outputs += try await load(of: cluster) {
+            await curl(key, as: token, put + " -H 'If-None-Match: *'")
         }
         let bundle = cluster.folder + "/bundle.tar"
         #expect(try await cluster.succeed("debug", "bundle", "--out", bundle).contains("3 of 3"))
         outputs.append(await Binary.shell("tar --extract --to-stdout --file \(bundle)"))
         #expect(!outputs.contains("") && outputs.last?.contains("tenon_requests_total") == true)
         return outputs
+    }
+
+    /// Returns the load as the duties without rights for data see it, while a reader sees the canary.
+    private func load(of cluster: TestCluster, collide: () async -> String)
+        async throws -> [String]
+    {
+        let olga = try await cluster.client("olga", roles: "operator", "auditor", "security")
+        var hidden: [String] = []
+        try #require(
+            await Eventually.holds {
+                _ = await collide()
+                hidden = try await [olga.succeed("top"), olga.succeed("top", "--json")]
+                let shown = try await cluster.succeed("top")
+                return hidden[0].contains("key with conflicts") && hidden[0].contains("busy key")
+                    && shown.components(separatedBy: Self.key).count > 3
+            })
+        #expect(hidden[0].contains("HTTP at node/"))
+        return hidden
     }
 
     /// The run without TLS proves that the capture would show a leak.

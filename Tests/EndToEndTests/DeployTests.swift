@@ -22,7 +22,7 @@ final class DeployTests {
          "settings": {"segment-bytes": "9MiB", "segments": 5, "allow-volatile": true},
          "keyspaces": [{"name": "accounts", "survive": "dc", "retention": "\(retention)"}],
          "persons": {"operator": "ops", "security": "keys", "auditor": "audit"},
-         "backup": {"to": "s3://bucket/main"}, "gateway": {"hosts": ["h2"]}}
+         "backup": {"to": "s3://bucket/main"}, "gateway": {"hosts": ["h2", "h3"]}}
         """.write(toFile: root + "/cluster.json", atomically: true, encoding: .utf8)
         let result = try await Binary.run(
             ["deploy", "render", root + "/cluster.json", "--out", folder])

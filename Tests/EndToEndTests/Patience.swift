@@ -23,7 +23,7 @@ enum Patience {
         "cert ca rotate", "cert renew", "cert revoke", "cert show", "console", "debug", "delete",
         "drill clear", "drill inject", "explain", "export", "get", "history", "import", "key",
         "keyspace", "node", "proof default", "purge", "put", "report", "scan", "site", "slow",
-        "status", "tablet", "topology", "undo", "verify", "watch",
+        "status", "tablet", "top", "topology", "undo", "verify", "watch",
     ].map { $0.split(separator: " ").map(String.init) }
 
     /// Returns the arguments of a command with this patience, unless they have a timeout.

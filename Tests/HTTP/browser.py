@@ -1,5 +1,6 @@
 """Headless Chromium."""
 
+import base64
 import json
 import shutil
 
@@ -8,7 +9,7 @@ from selenium import webdriver
 
 from commands import PATIENCE, eventually
 
-SCREENS = ["overview", "keyspaces", "network", "tablets", "drills", "events"]
+SCREENS = ["overview", "load", "keyspaces", "network", "tablets", "drills", "events"]
 # The colour scheme and the width of each look.
 LOOKS = {"light": ("light", 1200), "dark": ("dark", 1200), "phone": ("light", 390)}
 
@@ -51,6 +52,14 @@ class Browser(webdriver.Chrome):
             eventually(lambda: text in self.text, seconds)
         except AssertionError as error:
             raise AssertionError(f"{text!r} is missing after {seconds} s in:\n{self.text}") from error
+
+    def take(self, path, **frame):
+        """Saves a picture of the page, or of the part `frame`."""
+        size = self.execute_cdp_cmd("Page.getLayoutMetrics", {})["cssContentSize"]
+        clip = size | {"height": min(size["height"], 1300), "scale": 1} | frame
+        picture = self.execute_cdp_cmd("Page.captureScreenshot", {"clip": clip, "captureBeyondViewport": True})
+        path.parent.mkdir(exist_ok=True)
+        path.write_bytes(base64.b64decode(picture["data"]))
 
     def violations(self):
         """Returns the findings of axe-core, and a finding if the page is wider than the window."""

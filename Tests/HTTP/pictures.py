@@ -1,6 +1,5 @@
 """Takes the pictures of the console and the reports in Docs/Images, during `tenon drill run city-loss`."""
 
-import base64
 import os
 import pathlib
 import shutil
@@ -15,23 +14,15 @@ from test_console import read_metrics, standby_origin
 REVIEW = os.environ.get("ALL_LOOKS")
 
 
-def take(browser, path, **frame):
-    size = browser.execute_cdp_cmd("Page.getLayoutMetrics", {})["cssContentSize"]
-    clip = size | {"height": min(size["height"], 1300), "scale": 1} | frame
-    picture = browser.execute_cdp_cmd("Page.captureScreenshot", {"clip": clip, "captureBeyondViewport": True})
-    path.parent.mkdir(exist_ok=True)
-    path.write_bytes(base64.b64decode(picture["data"]))
-
-
 def take_all(browser):
     for look in LOOKS:
         browser.look(look)
         for screen in SCREENS:
             browser.show(screen)
             if look == "light" or screen == "overview":
-                take(browser, ROOT / f"Docs/Images/console-{screen}{'' if look == 'light' else '-' + look}.png")
+                browser.take(ROOT / f"Docs/Images/console-{screen}{'' if look == 'light' else '-' + look}.png")
             if REVIEW:
-                take(browser, pathlib.Path(REVIEW) / f"{screen}-{look}.png")
+                browser.take(pathlib.Path(REVIEW) / f"{screen}-{look}.png")
 
 
 def take_reports(cluster, browser):
@@ -43,7 +34,7 @@ def take_reports(cluster, browser):
         page = cluster.folder / f"{name}.html"
         browser.get(page.as_uri())
         end = browser.find_elements("tag name", "section")[1].location["y"]
-        take(browser, ROOT / f"Docs/Images/{name}-report.png", x=130, width=940, height=end)
+        browser.take(ROOT / f"Docs/Images/{name}-report.png", x=130, width=940, height=end)
         if REVIEW:
             shutil.copy(page, REVIEW)
 
@@ -56,7 +47,7 @@ def take_standby(browser: Browser) -> None:
         browser.look("light")
         browser.open(f"{origin}/console#token={pair.monitor}", "equal to the primary")
         end = browser.find_element("class name", "tiles").location["y"]
-        take(browser, ROOT / "Docs/Images/console-standby.png", height=end)
+        browser.take(ROOT / "Docs/Images/console-standby.png", height=end)
 
 
 def main(cluster, browser):

@@ -2,11 +2,12 @@
 
 import json
 import re
+import subprocess
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
 from browser import LOOKS, SCREENS, Browser
-from cluster import ROOT, ClusterTest, HTTPCluster
+from cluster import ROOT, TENON, ClusterTest, HTTPCluster
 from commands import PATIENCE, Failure, eventually
 
 
@@ -88,6 +89,46 @@ class ThreeNodes(ConsoleTest):
         top = self.browser.execute_script("return document.getElementById('a-disk-is-slow').getBoundingClientRect().top")
         self.assertTrue(0 <= top < 200, top)
         self.assertEqual(self.browser.violations(), [])
+
+
+class OwnMachine(ConsoleTest):
+    def serve(self, principal: str, role: str) -> str:
+        """Runs `tenon console` for a new principal, and returns its link."""
+        tenon, certs = self.cluster.tenon, self.cluster.folder / principal
+        tenon("cert", "client", principal, "--out", certs)
+        tenon("access", "grant", principal, "operator")
+        tenon("access", "grant", principal, role)
+        console = subprocess.Popen(
+            [TENON, "console", "--certs", certs], env=self.cluster.environment, stdout=subprocess.PIPE, text=True)
+        self.addCleanup(console.communicate)
+        self.addCleanup(console.kill)
+        assert console.stdout
+        return console.stdout.readline().strip()
+
+    def test_the_load_names_its_key_only_to_a_reader_and_outlasts_the_majority(self) -> None:
+        key = "<img src=x>"
+        blind, reader = self.serve("olga", "monitor"), self.serve("rita", "all-data")
+        for _ in range(20):
+            self.cluster.tenon("put", key, "1")
+        for link, shown in (reader, key), (blind, "hidden"):
+            self.browser.open(link, "3 of 3 nodes up")
+            self.browser.show("load")
+            self.browser.expect(shown)
+        self.assertNotIn(key, self.browser.text)
+        self.assertEqual(self.browser.violations(), [])
+
+        self.cluster.control("kill", "n1", "n2")
+        self.browser.expect("The load of n1 and n2 is missing")
+        self.browser.show("overview")
+        self.browser.expect("1 of 3 nodes up")
+        self.browser.expect("Next: start n1, n2")
+        self.assertEqual(self.browser.text.count("Next: start n1, n2"), 1)
+        self.browser.press("24 hours")
+        self.assertEqual(self.browser.violations(), [])
+
+        origin = blind.split("/console")[0]
+        with self.assertRaisesRegex(HTTPError, "401"):
+            urlopen(f"{origin}/v1/overview", timeout=PATIENCE)
 
 
 class RoutineChecks(ConsoleTest):

@@ -103,6 +103,31 @@ class S3(ClusterTest):
         self.assertEqual(done.returncode, 2)
         return done.stderr
 
+    def test_a_locked_bucket_gives_a_deleted_backup_back(self) -> None:
+        tenon, store, saved = self.cluster.tenon, self.store, self.cluster.folder / "saved"
+        store.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+        store.put_object_lock_configuration(Bucket="locked", ObjectLockConfiguration={
+            "ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}})
+        tenon("keyspace", "create", "vault")
+        self.addCleanup(tenon, "keyspace", "drop", "vault", "--yes")
+        tenon("put", "--keyspace", "vault", "alice", "100")
+        tenon("backup", "run", "--to", "s3://locked/main", "--name", "locked", "--once")
+        self.addCleanup(tenon, "backup", "end", "locked")
+        # The store's times have whole seconds.
+        before = int(time.time()) + 1
+        eventually(lambda: time.time() > before + 1)
+        while files := store.list_objects_v2(Bucket="locked").get("Contents"):
+            for file in files:
+                store.delete_object(Bucket="locked", Key=file["Key"])
+        remote = f":s3,env_auth,provider=Other,endpoint='http://127.0.0.1:{self.proxy.moto}':locked/main"
+        moment = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(before))
+        subprocess.run(["rclone", "copy", "--s3-version-at", moment, remote, saved],
+                       env=self.cluster.environment | {"AWS_CA_BUNDLE": ""}, check=True)
+        self.assertIn("all files are whole", tenon("backup", "verify", "--from", saved))
+        self.assertIn("equal digests", tenon("restore", "--from", saved, "--keyspace", "vault", "--into", "back"))
+        self.addCleanup(tenon, "keyspace", "drop", "back", "--yes")
+        self.assertEqual(tenon("get", "--keyspace", "back", "alice"), "100")
+
     def test_a_backup_outlasts_errors_and_has_the_files_of_a_folder(self):
         tenon, location = self.cluster.tenon, "s3://bank/a/b"
         for number in range(4):

@@ -22,13 +22,15 @@ def noise(size: int) -> str:
 class Client:
     """A client that keeps its connections, as an application does."""
 
-    def __init__(self, hosts: Hosts) -> None:
+    def __init__(self, hosts: Hosts, keyspace: str = "default") -> None:
+        self._keyspace = keyspace
         streams = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
         self._pipe = hosts.spawn("tenon", "pipe", log="clients", **streams)
 
     def ask(self, **request: object) -> Any:
         assert self._pipe.stdout
-        print(json.dumps({"id": 0, **request}), file=self._pipe.stdin, flush=True)
+        request = {"id": 0, "keyspace": self._keyspace, **request}
+        print(json.dumps(request), file=self._pipe.stdin, flush=True)
         if not (line := self._pipe.stdout.readline()):
             raise Failure(f"tenon pipe has exited with {self._pipe.wait()}")
         return json.loads(line)
@@ -52,10 +54,11 @@ class Write(NamedTuple):
 class Writer:
     """Puts one new key after the other, at most 50 in a second, with the default timeout."""
 
-    def __init__(self, hosts: Hosts, value_bytes: int = 100) -> None:
+    def __init__(self, hosts: Hosts, value_bytes: int = 100, keyspace: str = "default") -> None:
         self.writes: list[Write] = []
         self.errors: list[str] = []
-        self._hosts, self._client, self._stop = hosts, Client(hosts), threading.Event()
+        self._hosts, self._keyspace = hosts, keyspace
+        self._client, self._stop = Client(hosts, keyspace), threading.Event()
         self._client.require(op="put", key="connected", value="yes")
         self._thread = threading.Thread(target=self._write, args=[value_bytes], daemon=True)
         self._thread.start()
@@ -82,7 +85,7 @@ class Writer:
         return self.count_lost()
 
     def count_lost(self) -> int:
-        reader, lost = Client(self._hosts), 0
+        reader, lost = Client(self._hosts, self._keyspace), 0
         for first in range(0, len(self.writes), 200):
             page = self.writes[first : first + 200]
             items = reader.require(op="getMany", keys=[write.key for write in page])["items"]

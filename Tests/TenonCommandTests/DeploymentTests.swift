@@ -85,7 +85,7 @@ final class DeploymentTests {
         (file([host(1, #", "settings": {"insecure": true}"#)]), #""insecure" of host h1"#),
         (file([host(1, #", "settings": {"retention": "soon"}"#)]), "host h1: "),
         (file([host(1)], #""port": 7501"#), #""backup" is missing"#),
-        (file([host(1)], #""backup": {"to": "/srv/b"}"#), #""host" of "backup" is missing"#),
+        (file([host(1)], #""backup": {"to": "/srv/b"}"#), #""hosts" of "backup" is missing"#),
         (file([host(1)], #""backup": {"to": "/srv/b", "host": "h9"}"#), "names h9"),
         (file([host(1)], #""backup": {"to": "/var/lib/tenon", "host": "h1"}"#), "data of h1"),
         (file([host(1)], #""backup": {"to": "s3://b/c", "every": "1h"}"#), "up to 10m"),
@@ -315,6 +315,9 @@ final class DeploymentTests {
         let plan = try plan(text) { $0.removals = ["h1"] }
         #expect(
             plan.commands.map { $0[1...2].joined(separator: " ") } == ["remove h1", "invite h9"])
+        // The two other nodes could not take the replicas of a lost member.
+        let lost = try self.plan(text, silent: [NodeID(1)]) { $0.removals = ["h1"] }
+        #expect(lost.commands.first == ["node", "invite", "h1", "--consent"])
     }
 
     @Test func `a lifted rule stays lifted`() throws {

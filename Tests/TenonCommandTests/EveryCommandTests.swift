@@ -127,6 +127,27 @@ import Testing
         #expect(times.contains("retention"))
     }
 
+    /// The commands that only read, write keys, write local files, or serve tests.
+    private static let withoutChange = """
+        put|get|delete|add|scan|watch|history|lock|import|export|pipe|serve|status|explain|verify|\
+        report|console|top|events|slow|bench|.* (list|show|status|check|describe|verify|wait)|\
+        (cluster|drill|debug|proof|purge) .*|keyspace safeguards|recover (inspect|plan|approve|dismiss)|\
+        backup (run|audit)|standby (run|compare)|cert (ca create|node|client)|access test|\
+        audit (export|head)
+        """
+
+    @Test func `each command that changes the cluster has a dry run and JSON`() throws {
+        let exempt = try Regex("tenon (\(Self.withoutChange))")
+        let leaves = try Command.all().filter { $0.type.configuration.subcommands.isEmpty }
+        let changing = leaves.filter { $0.path.wholeMatch(of: exempt) == nil }
+        #expect(changing.count > 50)
+        for command in changing {
+            let spellings = command.arguments.flatMap(\.spellings)
+            #expect(
+                spellings.contains("--dry-run") && spellings.contains("--json"), "\(command.path)")
+        }
+    }
+
     /// ArgumentParser would derive each missing name by reflection, at every start of the program.
     @Test func `each command states its name`() {
         var waiting: [any ParsableCommand.Type] = [Tenon.self]

@@ -89,7 +89,9 @@ final class KubernetesTests {
 
     private func spec(_ name: String = "tenon") throws -> JSON {
         try #require(
-            objects("StatefulSet").first { $0["metadata"]?["name"] == .string(name) }?["spec"])
+            (objects("StatefulSet") + objects("Deployment")).first {
+                $0["metadata"]?["name"] == .string(name)
+            }?["spec"])
     }
 
     /// Returns the file `node.json` in the secret of a pod.
@@ -152,7 +154,9 @@ final class KubernetesTests {
         #expect(try objects("ConfigMap").map { $0["data"]?["founding-wait"] } == ["3s"])
         let before = try spec()
         try found(text)
-        #expect(try names("StatefulSet") == ["tenon", "tenon-backup", "tenon-gateway"])
+        #expect(try names("StatefulSet") == ["tenon"])
+        #expect(try names("Deployment") == ["tenon-backup", "tenon-gateway"])
+        #expect(try spec()["updateStrategy"]?["type"] == "OnDelete")
         #expect(try objects("ConfigMap").map { $0["data"]?["founding-wait"] } == ["never"])
         #expect(try objects("ConfigMap").map { $0["immutable"] } == [true])
         #expect(try spec() == before)

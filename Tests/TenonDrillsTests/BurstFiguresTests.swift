@@ -14,6 +14,17 @@ import Testing
         return figures.report(mayElect: mayElect).verdict
     }
 
+    @Test func `a missed figure fails, unless the sender or a pause explains it`() {
+        #expect(verdict { $0.goodputRate = 80 } == .passed)
+        #expect(verdict { $0.goodputRate = 79 } == .failed)
+        #expect(verdict { ($0.goodputRate, $0.senderPercent) = (72, 10) } == .inconclusive)
+        #expect(verdict { ($0.goodputRate, $0.senderPercent) = (71, 10) } == .failed)
+        #expect(verdict { $0.refusalP99Ms = 50 } == .failed)
+        #expect(verdict { ($0.refusalP99Ms, $0.longestPauseMs) = (90, 60) } == .inconclusive)
+        #expect(verdict { ($0.neighbourP99Ms, $0.neighbourP99OverQuotaMs) = (10, 11.9) } == .passed)
+        #expect(verdict { ($0.neighbourP99Ms, $0.neighbourP99OverQuotaMs) = (10, 12.1) } == .failed)
+    }
+
     @Test func `a burst passes only with the whole load and without a broken rule`() {
         #expect(verdict { _ in } == .passed)
         #expect(verdict { $0.reachedRate = 999 } == .inconclusive)

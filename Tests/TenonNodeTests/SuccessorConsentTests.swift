@@ -43,4 +43,13 @@ struct SuccessorConsentTests {
         cluster.run(for: .seconds(3))
         #expect(refusal(of: invitation, by: "sam")?.contains("alone") == true)
     }
+
+    @Test func `a node with another name takes a lost member's address only with consent`() {
+        cluster.reuse(3)
+        cluster.run(for: .seconds(3))
+        #expect(cluster.join(3)?.contains("n3 --consent") == true)
+        #expect(refusal(of: .consentToSuccessor(node: "n3"), by: "olga") == nil)
+        #expect(cluster.join(3) == nil)
+        #expect(cluster.directoryComes { $0.node(NodeID(3)) == nil && $0.nodes.count == 3 })
+    }
 }

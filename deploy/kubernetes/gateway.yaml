@@ -8,14 +8,13 @@ spec:
   ports:
     - {name: etcd, port: 2379}
 ---
-# Gives each gateway a name of its own.
+# Has the address of each gateway, for Prometheus.
 apiVersion: v1
 kind: Service
 metadata:
   name: tenon-gateways
 spec:
   clusterIP: None
-  # A standby is ready only after it has reached the active gateway.
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: tenon-gateway}
   ports:
@@ -32,15 +31,14 @@ spec:
     matchLabels: {app.kubernetes.io/name: tenon-gateway}
 ---
 apiVersion: apps/v1
-kind: StatefulSet
+# Unlike a StatefulSet, it replaces a pod whose machine is silent.
+kind: Deployment
 metadata:
   name: tenon-gateway
 spec:
-  serviceName: tenon-gateways
   replicas: 2
-  podManagementPolicy: Parallel
-  # Caches of DNS and clients find a restarted gateway before the next one stops.
-  minReadySeconds: 35
+  strategy:
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
   selector:
     matchLabels: {app.kubernetes.io/name: tenon-gateway}
   template:
@@ -54,10 +52,14 @@ spec:
         runAsNonRoot: true
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
+      tolerations:
+        - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
+        - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: {app.kubernetes.io/name: tenon-gateway}
       containers:
@@ -66,11 +68,12 @@ spec:
           command: [tenon-gateway, serve]
           args:
             - --listen=0.0.0.0:2379
-            - --advertise=$(POD).tenon-gateways:2379
+            - "--advertise=[$(POD_IP)]:2379"
+            - --advertise-clients=tenon-gateway:2379
             - --monitor=0.0.0.0:2381
           env:
-            - name: POD
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: TENON_ENDPOINTS
               value: tenon-0.tenon:7501,tenon-1.tenon:7501,tenon-2.tenon:7501
             - {name: TENON_CERTS, value: /etc/tenon-gateway}

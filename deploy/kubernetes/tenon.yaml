@@ -18,6 +18,7 @@ metadata:
   name: tenon
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app.kubernetes.io/name: tenon}
 ---
@@ -31,6 +32,8 @@ spec:
   replicas: 3
   # The cluster forms only when all founders run (Rule I1).
   podManagementPolicy: Parallel
+  # A rolling update could end a pod while another one is down. The script `restart` does not.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   selector:
     matchLabels: {app.kubernetes.io/name: tenon}
   template:

@@ -2,6 +2,23 @@
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 tests:
+  - name: TenonMonitorAlive fires, even if all nodes are down
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tenon",instance="n1"}', values: '0x5'}
+    alert_rule_test:
+      - alertname: TenonMonitorAlive
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: heartbeat}
+            exp_annotations: {summary: 'Prometheus watches Tenon. This alert always fires', runbook_url: 'Runbooks.md#a-monitor-is-lost'}
+  - name: TenonMonitorAlive is quiet if Prometheus lacks the job
+    interval: 1m
+    input_series:
+      - {series: 'up{job="other",instance="n1"}', values: '1x5'}
+    alert_rule_test: [{alertname: TenonMonitorAlive, eval_time: 1m, exp_alerts: []}]
+
   - name: TenonNodeDown fires
     external_labels: {tenon_runbooks: Runbooks.md}
     interval: 1m

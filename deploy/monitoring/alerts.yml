@@ -5,6 +5,14 @@
 groups:
   - name: tenon
     rules:
+      # A dead man's switch. Route it to a service that pages when it stays away.
+      - alert: TenonMonitorAlive
+        expr: count(up{job=~"tenon|tenon-standby"}) > 0
+        labels: {severity: heartbeat}
+        annotations:
+          summary: 'Prometheus watches Tenon. This alert always fires'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-monitor-is-lost'
+
       - alert: TenonNodeDown
         expr: up{job=~"tenon|tenon-standby"} == 0
         for: 1m

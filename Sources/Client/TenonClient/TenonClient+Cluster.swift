@@ -36,13 +36,36 @@ extension TenonClient {
 
     /// Requests the last events of a node, oldest first.
     package func events(of node: NodeID) async throws(TenonError) -> [NodeEvent] {
-        let list: WireList<NodeEvent> = try await observation(.events, of: node).value()
-        return list.values
+        try await list(.events, of: node)
     }
 
     /// Requests the last slow operations of a node, oldest first.
-    package func slowOperations(of node: NodeID) async throws(TenonError) -> [SlowOperation] {
-        let list: WireList<SlowOperation> = try await observation(.slowOperations, of: node).value()
+    ///
+    /// - Parameter directory: its version tells whether all nodes can name the clients.
+    package func slowOperations(of node: NodeID, in directory: Directory) async throws(TenonError)
+        -> [SlowOperation]
+    {
+        guard directory.logic.inForce >= .safeDefaults else {
+            return try await list(.slowOperations, of: node)
+        }
+        let named: [SlowOperation.WithClient] = try await list(.slowClients, of: node)
+        return named.map(\.operation)
+    }
+
+    /// Requests the largest parts of a node's load, with the keys that this client may read.
+    package func hotspots(of node: NodeID) async throws(TenonError) -> [Hotspot] {
+        try await list(.hotspots, of: node)
+    }
+
+    /// Requests the figures of a node for each minute of the last day, oldest first.
+    package func minutes(of node: NodeID) async throws(TenonError) -> [HistoryPoint] {
+        try await list(.minutes, of: node)
+    }
+
+    private func list<Value: WireValue>(_ request: MonitorRequest, of node: NodeID)
+        async throws(TenonError) -> [Value]
+    {
+        let list: WireList<Value> = try await observation(request, of: node).value()
         return list.values
     }
 
@@ -102,6 +125,37 @@ extension TenonClient {
             .unavailable, .notApplied, "the directory changes all the time: try again later")
     }
 
+    /// Lets the directory's leader make all checks of an order, and change nothing.
+    ///
+    /// - Throws: the error with which ``direct(_:timeout:)`` would fail.
+    package func rehearse(_ order: DirectoryOrder) async throws(TenonError) {
+        try order.check()
+        try await rehearse(.direct(order), .tablet(.directory))
+    }
+
+    /// The dry run of ``transferLeadership(of:to:timeout:)``.
+    package func rehearseTransfer(of tablet: TabletID, to node: NodeID) async throws(TenonError) {
+        try await rehearse(.transferLeadership(to: node), .tablet(tablet))
+    }
+
+    /// The dry run of a request that any node takes.
+    package func rehearse(request: RequestBody) async throws(TenonError) {
+        try await rehearse(request, .anywhere)
+    }
+
+    private func rehearse(_ body: RequestBody, _ route: Call.Route) async throws(TenonError) {
+        precondition(body.hasDryRun, "the node would carry the request out")
+        try await describe().requireSafeDefaults(for: "this dry run")
+        let context = CallContext(session: nil, trace: .dryRun, readBytesMax: .max)
+        let call = Call(
+            work: .ask(body), route: route, deadline: deadline(after: nil), context: context)
+        do throws(TenonError) {
+            _ = try await loop.perform(call).get()
+        } catch {
+            throw TenonError(error.kind, .notApplied, error.message)
+        }
+    }
+
     /// The largest number of attempts to commit an order while other changes are committed first.
     private static let conflictsMax = 20
 
@@ -155,6 +209,18 @@ extension TenonClient {
         let answer = try await perform(.ask(.describe), .anywhere, deadline: deadline)
         guard case .directory(let directory) = answer else { throw answer.unexpectedAnswer }
         return directory
+    }
+}
+
+extension Directory {
+    /// Throws unless all nodes know the requests of ``ClusterVersion/safeDefaults``. An older node
+    /// would close the connection.
+    package func requireSafeDefaults(for feature: String) throws(TenonError) {
+        guard logic.inForce < .safeDefaults else { return }
+        throw TenonError(
+            .invalid, .notApplied,
+            "\(feature) needs logic version \(ClusterVersion.safeDefaults): see `tenon upgrade status`"
+        )
     }
 }
 

@@ -63,7 +63,7 @@
             case .loadSplitsWithoutGain, .loadSplitsUnbounded, .crossedBorderStays: true
             case .approvalFitsNamesake, .agentApprovedByOne: true
             case .heldHistoryEnds, .gatewayUnrecognised, .coverIgnored, .anybodyBreaksGlass: true
-            case .lostRulesGuessed: true
+            case .lostRulesGuessed, .hotspotShowsKeys, .dryRunCommits: true
             case .scanRestartsTablet: true
             case .timeNeedsMostClocks, .timeWaitsForClocks, .oneNodeMovesTime: true
             case .copyRemovedEarly, .foundersNotSaved, .missingVoterNotTold: true

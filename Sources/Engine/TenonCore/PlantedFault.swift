@@ -425,6 +425,10 @@ package enum PlantedFault: Sendable {
     case coverIgnored
     /// Any client can break the glass (Rule H5).
     case anybodyBreaksGlass
+    /// The view of the load shows keys to everybody (Rule P2).
+    case hotspotShowsKeys
+    /// The directory's leader commits the order of a dry run (Rule P3).
+    case dryRunCommits
     /// A node without its copy of the access rules serves by older ones (Rule P1).
     case lostRulesGuessed
     /// A keyspace that requires signatures takes a write without one (Rule H3).

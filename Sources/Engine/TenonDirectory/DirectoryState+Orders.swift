@@ -150,10 +150,16 @@ extension DirectoryState {
             }
             try requireReplaceable(node, isAlive)
         }
-        if let node = directory.nodes.first(where: {
-            $0.addresses.contains(address) && $0 != namesake
-        }) {
-            throw invalid("\(address) is the address of \(node.name): give another --listen")
+        let owner = directory.nodes.first { $0.addresses.contains(address) && $0 != namesake }
+        if let owner {
+            let hasConsent = rules.invitations.contains {
+                $0.isConsent(for: owner.id) && time < $0.until
+            }
+            guard hasConsent, !isAlive(owner.id), namesake == nil else {
+                throw invalid(
+                    "\(address) is the address of \(owner.name): give another --listen. If that "
+                        + "node is lost for good, run `tenon node invite \(owner.name) --consent`")
+            }
         }
         guard directory.nodes.count < Directory.nodesMax else {
             throw invalid("the cluster has \(Directory.nodesMax) nodes, the most there may be")
@@ -165,7 +171,7 @@ extension DirectoryState {
         } else {
             next.node = numbers.node.next
         }
-        if let namesake { change.put(try retired(namesake, for: node)) }
+        if let old = namesake ?? owner { change.put(try retired(old, for: node)) }
         change.put(node)
         change.put(next)
     }
@@ -179,7 +185,7 @@ extension DirectoryState {
         }
     }
 
-    /// Returns the record of a node that gives its name and address to `successor`, and leaves.
+    /// Returns the record of a node that gives its name or its address to `successor`, and leaves.
     ///
     /// The successor inherits no vote: it has its own number, and gets new replicas (Rule I2).
     private func retired(_ old: Directory.Node, for successor: Directory.Node) throws(Refusal)

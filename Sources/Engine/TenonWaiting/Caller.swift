@@ -22,6 +22,15 @@ package final class Caller {
         if case .node(let node) = credential.holder, credential.token == nil { node } else { nil }
     }
 
+    /// The sender, as the audit log and the observations name it. A node's HTTP address records the
+    /// address of its own client in the event `login`.
+    package var source: RequestSource {
+        let isThroughHTTP = credential.holder.isNode && node == nil
+        return RequestSource(
+            principal: principal.name,
+            address: isThroughHTTP ? "HTTP at \(credential.holder)" : credential.address)
+    }
+
     /// Whether the rights depend on an end date.
     package var needsTime: Bool { rulesVersion == nil || principal.validUntil < .never }
 

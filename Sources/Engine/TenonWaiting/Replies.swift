@@ -12,6 +12,13 @@ package struct Replies {
         package let frame: Range<Int>?
     }
 
+    /// A key on which a write has collided with another one.
+    package struct Conflict {
+        package let key: Bytes
+        package let keyspace: KeyspaceID
+        package let tablet: TabletID
+    }
+
     /// The number of answers, and the bytes of frames, up to which an emptied list keeps its
     /// memory.
     private static let keptCountMax = 1_024
@@ -26,6 +33,7 @@ package struct Replies {
     package private(set) var freedTickets: [AdmissionTicket] = []
     /// The applied entries, for the meter.
     package private(set) var applied: [AppliedEntry] = []
+    package private(set) var conflicts: [Conflict] = []
 
     /// Whether the outcome of a write has values, for which the gate needs memory.
     package var hasOutcomeValues = false
@@ -35,6 +43,7 @@ package struct Replies {
 
     package var isEmpty: Bool {
         answers.isEmpty && applied.isEmpty && held.isEmpty && freedTickets.isEmpty
+            && conflicts.isEmpty
     }
 
     /// Adds an answer.
@@ -69,6 +78,10 @@ package struct Replies {
         applied.append(AppliedEntry(times: times, row: first.row, arrivedAt: first.arrivedAt))
     }
 
+    package mutating func note(conflictOn key: Bytes, in keyspace: KeyspaceID, tablet: TabletID) {
+        conflicts.append(Conflict(key: key, keyspace: keyspace, tablet: tablet))
+    }
+
     /// Prepares the delivery. The gate withholds an outcome from a client without memory, and the
     /// reads behind the outcome must not cause that. So their answers no longer count.
     package mutating func finish() {
@@ -87,6 +100,7 @@ package struct Replies {
         held += taken.held
         freedTickets += taken.freedTickets
         applied += taken.applied
+        conflicts += taken.conflicts
     }
 
     /// Empties the list. A list of a usual size keeps its memory for the next visit.
@@ -98,6 +112,7 @@ package struct Replies {
             applied.removeAll(keepingCapacity: applied.count <= Self.keptCountMax)
         }
         if !held.isEmpty { held = [] }
+        if !conflicts.isEmpty { conflicts = [] }
         if !freedTickets.isEmpty { freedTickets = [] }
         guard frames.count > 0 else { return }
         if frames.count <= Self.keptBytesMax { frames.removeAll() } else { frames = ByteWriter() }

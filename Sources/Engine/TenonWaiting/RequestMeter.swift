@@ -145,6 +145,7 @@ package final class RequestMeter {
             waiter.kind, keyspace: keyspaces[Int(waiter.row)].name, tablet: waiter.tablet,
             duration: duration, at: WallTime(milliseconds: 0))
         operation.refusal = reason
+        operation.client = waiter.client.caller.source
         operation.trace = waiter.trail?.trace ?? .none
         operation.phases = waiter.trail?.phases ?? operation.phases
         let known = operation.phases

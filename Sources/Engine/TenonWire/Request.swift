@@ -132,6 +132,14 @@ extension RequestBody {
         }
     }
 
+    /// Whether the request can be sent with ``TraceContext/dryRun``.
+    package var hasDryRun: Bool {
+        switch self {
+        case .direct, .transferLeadership, .compact, .acceptClock: true
+        default: false
+        }
+    }
+
     /// The cluster version that must be in force for this request (Rule U1).
     package var clusterVersion: ClusterVersion {
         switch self {
@@ -201,6 +209,12 @@ package struct Request: Hashable, Sendable {
     }
 
     private static let writeKind: UInt8 = 1
+    /// Stands before the kind of a dry run. A node without dry runs would ignore the header's mark,
+    /// but refuses this byte.
+    private static let dryRunKind: UInt8 = 18
+
+    /// Whether the node only checks the request.
+    package var isDryRun: Bool { header.trace == .dryRun && body.hasDryRun }
 
     /// Whether an encoded request is a write with tagged fields. Reads only two bytes.
     package static func mayBeSigned(_ request: Bytes) -> Bool {
@@ -210,6 +224,7 @@ package struct Request: Hashable, Sendable {
 
     package func encode(to writer: inout ByteWriter) {
         header.encode(to: &writer)
+        if isDryRun { writer.uint8(Request.dryRunKind) }
         switch body {
         case .write(let command):
             writer.uint8(Request.writeKind)
@@ -273,7 +288,8 @@ package struct Request: Hashable, Sendable {
     package init(from body: Bytes) throws(DecodingError) {
         var reader = ByteReader(body)
         header = try RequestHeader(from: &reader)
-        let kind = try reader.uint8()
+        let first = try reader.uint8()
+        let kind = first == Request.dryRunKind ? try reader.uint8() : first
         switch kind {
         case Request.writeKind: self.body = .write(command: reader.rest())
         case 2:
@@ -311,6 +327,9 @@ package struct Request: Hashable, Sendable {
         case RequestBody.securityKind: self.body = .security(try SecurityRequest(from: &reader))
         case RequestBody.monitorKind: self.body = .monitor(try reader.choice("observation"))
         default: throw .unknownKind(field: "request", value: UInt64(kind))
+        }
+        guard first != Request.dryRunKind || isDryRun else {
+            throw .malformed("the request has no dry run")
         }
         try reader.finish()
     }

@@ -38,6 +38,12 @@ struct Serve: AsyncParsableCommand {
             valueName: "host:port"))
     var advertise: String?
 
+    @Option(
+        help: ArgumentHelp(
+            "The address of a load balancer, for the list of members (default: --advertise).",
+            valueName: "host:port"))
+    var advertiseClients: String?
+
     @Flag(help: "Serve without TLS and access rules. This is only allowed on loopback.")
     var plaintext = false
 
@@ -95,6 +101,9 @@ struct Serve: AsyncParsableCommand {
         var settings = GatewaySettings(
             keyspace: cluster.keyspace, address: try Self.address(listen, "--listen"))
         settings.advertised = try advertise.map { try Endpoint($0) }
+        settings.executor.clientURL = try advertiseClients.map {
+            (plaintext ? "http://" : "https://") + (try Endpoint($0).description)
+        }
         settings.monitor = try monitor.map { try Self.address($0, "--monitor") }
         settings.limits = try compatibility.limits.parsed()
         settings.etcdVersion = compatibility.etcdVersion

@@ -16,6 +16,9 @@ static const unsigned char console_js[] = {
 static const unsigned char screens_js[] = {
 #embed "files/screens.js" suffix(, 0)
 };
+static const unsigned char load_js[] = {
+#embed "files/load.js" suffix(, 0)
+};
 static const unsigned char drawing_js[] = {
 #embed "files/drawing.js" suffix(, 0)
 };
@@ -43,6 +46,7 @@ static const struct {
     {"console.css", console_css},
     {"console.js", console_js},
     {"screens.js", screens_js},
+    {"load.js", load_js},
     {"drawing.js", drawing_js},
     {"icon.svg", icon_svg},
     {"runbooks.html", runbooks_html},

@@ -40,4 +40,5 @@
 // - `Site/Gatekeeper.swift`: the checks of transport, origin and principal.
 // - `Server/HTTPConnection.swift`: the life of a connection, with its deadlines.
 // - `Gateway/Gateway.swift`: reads and writes. Watches and locks are beside it.
+// - `Console/LocalConsole.swift`: the console on a person's own machine.
 // - `Frames/FrameConnection.swift`: the shared connection of the libraries.

@@ -29,15 +29,23 @@ package struct Authority: Sendable {
 
     private func file(_ name: String) -> PrivateFile { PrivateFile(name, in: path) }
 
-    /// Creates a CA with a new domain, and the client `admin`.
-    package func create(at time: WallTime = .now) throws(SecurityError) {
+    /// Creates a CA, and the client `admin`.
+    ///
+    /// - Parameter lost: the CAs that a cluster trusts, and whose keys are lost. The new CA then has
+    ///   their domain, and begins within a rotation that has no bridge. Empty for a new cluster.
+    package func create(succeeding lost: [Certificate] = [], at time: WallTime = .now)
+        throws(SecurityError)
+    {
         guard !exists else {
             throw SecurityError("\(path) has a CA already: see `tenon cert ca rotate`")
         }
+        guard
+            lost.allSatisfy({ $0.holder == nil && $0.domain != nil && $0.domain == lost[0].domain })
+        else { throw SecurityError("the lost CA is no CA of one cluster: give a node's ca.pem") }
         let key = try PrivateKey()
         let draft = Authority.draft(
-            of: key, domain: Bytes.random(count: 8).hexadecimalText, at: time)
-        try file("ca.pem").write([draft.signed(with: key, of: nil)].pem())
+            of: key, domain: lost.first?.domain ?? Bytes.random(count: 8).hexadecimalText, at: time)
+        try file("ca.pem").write(([draft.signed(with: key, of: nil)] + lost).pem())
         try file("ca.key").write(key.pem().revealed)
         try issueFolder(
             for: .client(AccessRules.firstPrincipal), in: folder(named: AccessRules.firstPrincipal),
@@ -56,7 +64,8 @@ package struct Authority: Sendable {
     package func trusted() throws(SecurityError) -> [Certificate] {
         guard exists else {
             throw SecurityError(
-                "\(path) has no ca.key: give --ca DIR, or create a CA with `tenon cert ca`")
+                "\(path) has no ca.key: give --ca DIR. If the CA is lost, see `tenon cert ca create "
+                    + "--help`")
         }
         return try file("ca.pem").certificates()
     }
@@ -110,8 +119,10 @@ package struct Authority: Sendable {
         return try [certificate] + bridge()
     }
 
-    /// Returns the new CA of a rotation, signed by the old CA.
-    func bridge() throws(SecurityError) -> [Certificate] { try file("bridge.pem").certificates() }
+    /// Returns the new CA of a rotation, signed by the old CA; nothing if the old CA was lost.
+    func bridge() throws(SecurityError) -> [Certificate] {
+        file("bridge.pem").exists ? try file("bridge.pem").certificates() : []
+    }
 
     /// Returns a new key with its certificate.
     package func newCredentials(

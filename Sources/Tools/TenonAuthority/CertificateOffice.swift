@@ -58,7 +58,7 @@ package struct CertificateOffice: Sendable {
     /// - Parameter hosts: nil keeps the hosts of the old certificate, and adds the node's addresses.
     package func renew(_ node: Directory.Node, hosts: [String]? = nil) async throws {
         try await requireRightClock(for: node.id)
-        let old = try await asking(node) { try await client.certificateReport(of: node.id) }
+        let old = try await report(of: node)
         let hosts = if let hosts { hosts } else { await provenHosts(of: node, adding: old.hosts) }
         let key = try PublicKey(
             pem: await asking(node) { try await client.ask(.createKey, of: node.id) })
@@ -73,6 +73,20 @@ package struct CertificateOffice: Sendable {
             issuedThrough: WallTime(milliseconds: chain[0].issuedAt.milliseconds - 1))
         _ = try await client.changeAccess(.revokeCertificates(earlier), patience: Self.patience)
         progress("\(node.name) has a new certificate until \(chain[0].expiresAt.secondsText)")
+    }
+
+    /// Makes the checks of ``renew(_:hosts:)``, and changes nothing.
+    package func checkRenewal(of nodes: [Directory.Node]) async throws {
+        for node in nodes {
+            try await requireRightClock(for: node.id)
+            _ = try await report(of: node)
+            let never = Revocation(.node(node.id), issuedThrough: WallTime(milliseconds: 1))
+            try await client.rehearse(.access(.revokeCertificates(never)))
+        }
+    }
+
+    private func report(of node: Directory.Node) async throws -> CertificateReport {
+        try await asking(node) { try await client.certificateReport(of: node.id) }
     }
 
     /// Returns `known`, and the hosts of the node's addresses at which the node itself answers.
@@ -128,9 +142,22 @@ package struct CertificateOffice: Sendable {
 
     // MARK: Rotation
 
+    /// Returns the nodes that ``rotate(isUrgent:)`` would renew, or throws its refusal.
+    package func checkRotation(isUrgent: Bool) async throws -> [Directory.Node] {
+        let (nodes, trusted) = (try await client.describeAtLeader().nodes, try authority.trusted())
+        guard trusted.count > 1, try authority.bridge().isEmpty, !isUrgent else { return nodes }
+        // Without a bridge, a client of the old CA would refuse each renewed node.
+        var sightings = ClientSightings()
+        for node in nodes { sightings.add(try await report(of: node)) }
+        try Self.requireNone(of: sightings.unrenewed)
+        return nodes
+    }
+
     /// Creates a new CA, lets all nodes trust both CAs, and renews the nodes.
-    package func rotate() async throws {
-        let nodes = try await client.describeAtLeader().nodes
+    ///
+    /// - Parameter isUrgent: whether to lock out the clients of an old CA that is lost.
+    package func rotate(isUrgent: Bool = false) async throws {
+        let nodes = try await checkRotation(isUrgent: isUrgent)
         let both = try authority.prepareNext()
         try await install(both + authority.bridge(), on: nodes)
         try authority.promoteNext()
@@ -143,32 +170,39 @@ package struct CertificateOffice: Sendable {
     /// - Parameter isUrgent: whether to lock out the clients that still need the old CA.
     /// - Throws: ``SecurityError`` with the nodes and clients that still need the old CA.
     package func finish(isUrgent: Bool) async throws {
+        let nodes = try await checkFinish(isUrgent: isUrgent)
+        try await install([authority.trusted()[0]], on: nodes)
+        try authority.retireOld()
+        progress("all nodes trust only the new CA")
+    }
+
+    /// Returns the nodes that ``finish(isUrgent:)`` would change, or throws its refusal.
+    @discardableResult
+    package func checkFinish(isUrgent: Bool) async throws -> [Directory.Node] {
         let trusted = try authority.trusted()
         guard trusted.count > 1 else {
             throw SecurityError("no rotation is under way: see `tenon cert ca rotate`")
         }
         let (nodes, new) = (try await client.describeAtLeader().nodes, trusted[0])
-        var reports: [CertificateReport] = []
+        var sightings = ClientSightings()
         for node in nodes {
-            let report = try await asking(node) { try await client.certificateReport(of: node.id) }
+            let report = try await report(of: node)
             guard report.authority == new.subject else {
                 throw SecurityError(
                     "\(node.name) still needs the old CA: repeat `tenon cert ca rotate`")
             }
-            reports.append(report)
+            sightings.add(report)
         }
-        // A client with a new certificate need not return to each node that it has used before.
-        let clients = try await unrenewedClients(of: new).union(reports.flatMap(\.oldConnections))
-            .union(Set(reports.flatMap(\.oldLogins)).subtracting(reports.flatMap(\.newLogins)))
-        guard isUrgent || clients.isEmpty else {
-            throw SecurityError(
-                "\(clients.sorted().joined(separator: ", ")) may still need the old CA: give "
-                    + "each a "
-                    + "new certificate with `tenon cert client`, or revoke it, or give --now")
-        }
-        try await install([new], on: nodes)
-        try authority.retireOld()
-        progress("all nodes trust only the new CA")
+        let clients = try await unrenewedClients(of: new).union(sightings.unrenewed)
+        if !isUrgent { try Self.requireNone(of: clients) }
+        return nodes
+    }
+
+    private static func requireNone(of clients: Set<String>) throws(SecurityError) {
+        guard !clients.isEmpty else { return }
+        throw SecurityError(
+            "\(clients.sorted().joined(separator: ", ")) may still need the old CA: give each a new "
+                + "certificate with `tenon cert client`, or revoke it, or give --now")
     }
 
     /// Returns the clients whose newest certificate is from an older CA, and still works. Nodes
@@ -197,4 +231,20 @@ package struct CertificateOffice: Sendable {
             }
         }
     }
+}
+
+/// The clients that the nodes have seen with the old and with the new CA.
+private struct ClientSightings {
+    private var connected: Set<String> = []
+    private var old: Set<String> = []
+    private var new: Set<String> = []
+
+    mutating func add(_ report: CertificateReport) {
+        connected.formUnion(report.oldConnections)
+        old.formUnion(report.oldLogins)
+        new.formUnion(report.newLogins)
+    }
+
+    /// A client with a new certificate need not return to each node that it has used before.
+    var unrenewed: Set<String> { connected.union(old.subtracting(new)) }
 }

@@ -125,7 +125,8 @@ package struct Convergence {
 
     // MARK: Members
 
-    /// No node can join at the address of a member, so that member must leave first.
+    /// No node can join at the address of a member. A running member leaves first. The others may
+    /// be unable to take the replicas of a lost one, so it leaves when its successor joins.
     private mutating func planVacancy(for node: Deployment.Node) throws(SecurityError) {
         for old in cluster.directory.nodes
         where old.address == node.endpoint && old.name != node.name {
@@ -134,7 +135,12 @@ package struct Convergence {
                     "\(node.name) has the address of the member \(old.name): confirm the removal of "
                         + "\(old.name), or keep its name and replace its disk")
             }
-            remove(old)
+            guard cluster.silent.contains(old.id), cluster.directory.logic.inForce >= .safeDefaults
+            else {
+                remove(old)
+                continue
+            }
+            commands.append(["node", "invite", old.name, "--consent"])
         }
     }
 

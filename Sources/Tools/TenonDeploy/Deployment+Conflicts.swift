@@ -63,7 +63,7 @@ extension Deployment {
                 (Gateway.port, "the gateway"), (Gateway.monitorPort, "the gateway's metrics"),
             ]
         }
-        if monitor.host == host.name { needs.append((Self.prometheusPort, "Prometheus")) }
+        if monitor.hosts.contains(host.name) { needs.append((Self.prometheusPort, "Prometheus")) }
         var users: [Int: String] = [:]
         for (port, service) in needs {
             guard let other = users.updateValue(service, forKey: port) else { continue }

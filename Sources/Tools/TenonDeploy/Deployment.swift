@@ -39,6 +39,7 @@ package struct Deployment: Sendable {
         /// The port for metrics, health checks and HTTPS.
         var httpPort: Int { port + 100 }
         var endpoint: String { host.endpoint(port: port) }
+        var httpEndpoint: String { host.endpoint(port: httpPort) }
         package var isWitness: Bool { host.isWitness }
         var locality: String { "city=\(host.city),dc=\(host.dc),host=\(host.name)" }
     }
@@ -68,7 +69,8 @@ package struct Deployment: Sendable {
     struct Backup: Sendable {
         /// An absolute path, or `s3://BUCKET/PATH`.
         var location: String
-        var host: String
+        /// The hosts of the agents. A follower runs on the first.
+        var hosts: [String]
         /// The options of `tenon backup run` besides `--to`.
         var options: [String]
         /// The variables that name an S3 store.
@@ -79,9 +81,11 @@ package struct Deployment: Sendable {
         var hasShortDefault: Bool = false
         /// Whether the location is a folder or a loopback address, which other hosts may not see.
         var isLocal: Bool = false
-        /// Whether the file confirms that the partner's follower sees such a location.
+        /// Whether the file confirms that all agents and the partner's follower see the same files.
         var isShared: Bool = false
 
+        /// Whether each agent makes a backup of its own. Otherwise, the agents take turns.
+        var isKeptOnEachHost: Bool { isLocal && !isShared && hosts.count > 1 }
         var isInS3: Bool { location.hasPrefix("s3://") }
         /// The endpoint of the S3 store; nil for a folder and for AWS.
         var store: String? { environment.first { $0.name == "AWS_ENDPOINT_URL" }?.value }
@@ -98,8 +102,8 @@ package struct Deployment: Sendable {
     }
 
     struct Monitor: Sendable {
-        /// The host on which the role installs Prometheus; nil if the operator has their own.
-        var host: String?
+        /// The hosts on which the role installs Prometheus; none if the operator has their own.
+        var hosts: [String] = []
         /// `HOST:PORT` of each Alertmanager.
         var alertmanagers: [String] = []
     }
@@ -178,15 +182,16 @@ package struct Deployment: Sendable {
 
     /// The choices for this cluster that an operator should know about.
     var ownWarnings: [String] {
-        var warnings: [String] = []
+        var warnings = ServicePlaces(of: self).singlePoints
         if masterKey == .none { warnings.append("disks and backups are not encrypted") }
         if persons.isEmpty { warnings.append("admin has all duties: give \"persons\"") }
         if backup == nil { warnings.append("there is no backup") }
         if let backup, !backup.isInS3, !backup.isShared,
-            nodes.contains(where: { $0.host.name == backup.host })
+            backup.hosts.allSatisfy(nodes.map(\.host.name).contains)
         {
+            let names = backup.hosts.joined(separator: " and ")
             warnings.append(
-                "the backup is on \(backup.host), beside a node: mount other storage at "
+                "the backup is on \(names), beside a node: mount other storage at "
                     + "\(backup.location), or use S3")
         }
         if let claim = kubernetes?.backupClaim {
@@ -194,8 +199,13 @@ package struct Deployment: Sendable {
                 "the backup is in the claim \(claim): its storage must outlast this Kubernetes, "
                     + "or use S3")
         }
-        if monitor.host != nil, monitor.alertmanagers.isEmpty {
+        if !monitor.hosts.isEmpty, monitor.alertmanagers.isEmpty {
             warnings.append("alerts reach no person: give \"alertmanagers\" in \"monitor\"")
+        }
+        if monitor.hosts.count > 1, monitor.alertmanagers.count == 1 {
+            warnings.append(
+                "all alerts depend on \(monitor.alertmanagers[0]): add an Alertmanager in another "
+                    + "place to \"alertmanagers\"")
         }
         for host in hosts
         where host.data.count > 1 && !host.settings.contains(where: { $0.name == "cores" }) {

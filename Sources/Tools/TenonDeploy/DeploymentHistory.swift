@@ -11,7 +11,7 @@ struct DeploymentHistory {
         let endpoint: String
         let data: String
         let isWitness: Bool
-        let isFounder: Bool
+        var isFounder: Bool
         /// The value of `--master-key`; empty for none.
         var masterKey: String
     }
@@ -104,6 +104,25 @@ struct DeploymentHistory {
                 data: "", isWitness: false, isFounder: false, masterKey: "")
             records = records.filter { $0.name != host.name } + [record]
         }
+    }
+
+    /// Takes the founders of a running cluster, in their order. Some may have left.
+    ///
+    /// - Parameter list: the value of `tenon serve --cluster`.
+    mutating func adopt(founders list: String) {
+        var first: [Record] = []
+        for entry in list.split(separator: ",") {
+            let name = String(entry.prefix { $0 != "=" })
+            var founder =
+                record(of: name)
+                ?? Record(
+                    name: name, host: name, endpoint: String(entry.dropFirst(name.count + 1)),
+                    data: "", isWitness: false, isFounder: true, masterKey: "")
+            founder.isFounder = true
+            first.append(founder)
+        }
+        for place in records.indices { records[place].isFounder = false }
+        records = first + records.filter { own in !first.contains { $0.name == own.name } }
     }
 
     private static func requireSame(_ node: Deployment.Node, _ old: Record, masterKey: String)

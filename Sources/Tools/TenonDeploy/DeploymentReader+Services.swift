@@ -7,6 +7,10 @@ import TenonWire
 extension DeploymentReader {
     /// The most gateways on Kubernetes.
     private static let gatewaysMax: Int = 16
+    /// The most agents or monitors. A cluster keeps the records of eight backups.
+    private static let copiesMax: Int = 4
+    /// The two spellings of the field that places a service.
+    private static let hostFields: [String] = ["hosts", "host"]
 
     mutating func takeBackup(_ file: Section) throws(JSONError) {
         guard !file.isOff("backup") else { return }
@@ -14,13 +18,15 @@ extension DeploymentReader {
             throw JSONError(
                 "\"backup\" is missing: give {\"to\": \"s3://BUCKET/PATH\"}, a folder, or false")
         }
-        let place = deployment.kubernetes == nil ? "host" : "claim"
+        let places = deployment.kubernetes == nil ? Self.hostFields : ["claim"]
         let section = try Section(
             json, "\"backup\"",
-            of: ["to", place, "every", "rpo", "keep", "endpoint", "region", "allowHTTP", "shared"])
+            of: places + [
+                "to", "every", "rpo", "keep", "endpoint", "region", "allowHTTP", "shared",
+            ])
         var backup = try Deployment.Backup(
             location: section.required("to", .location),
-            host: hosts("host", in: section).first ?? deployment.hosts[0].name, options: [])
+            hosts: hosts(in: section) ?? ServicePlaces(of: deployment).standardHosts(), options: [])
         try takeTimes(of: &backup, section)
         for (name, variable) in [("endpoint", "AWS_ENDPOINT_URL"), ("region", "AWS_REGION")] {
             guard let value = try section.text(name, .word) else { continue }
@@ -31,7 +37,7 @@ extension DeploymentReader {
         backup.isLocal = !backup.isInS3 || backup.store.map(Self.isLoopback) == true
         backup.isShared = try section.fields["shared"]?.flag() ?? false
         if deployment.kubernetes != nil {
-            backup.host = Kubernetes.backup
+            backup.hosts = [Kubernetes.backup]
             try takeClaim(of: backup, section)
         } else if !backup.isInS3 {
             try checkFolder(of: backup, section)
@@ -99,11 +105,11 @@ extension DeploymentReader {
 
     private func checkFolder(of backup: Deployment.Backup, _ section: Section) throws(JSONError) {
         try requireVisible(backup.location, "to", section)
-        guard section.fields["host"] != nil else {
-            throw section.problem("host", "is missing: name the host with the folder")
+        guard try hosts(in: section) != nil else {
+            throw section.problem("hosts", "is missing: name the hosts with the folder")
         }
         for node in deployment.nodes
-        where node.host.name == backup.host
+        where backup.hosts.contains(node.host.name)
             && (node.data + "/").overlaps(path: backup.location + "/")
         {
             throw section.problem("to", "overlaps the data of \(node.name)")
@@ -143,18 +149,40 @@ extension DeploymentReader {
         guard !file.isOff("monitor") else { return }
         // On Kubernetes, the operator has their own Prometheus.
         let isOnHosts = deployment.kubernetes == nil
+        let places = ServicePlaces(of: deployment)
         if isOnHosts {
-            deployment.monitor.host = deployment.backup?.host ?? deployment.hosts[0].name
+            let ofBackup = deployment.backup?.hosts ?? []
+            deployment.monitor.hosts =
+                ofBackup.count > 1 ? ofBackup : places.standardHosts(beginningWith: ofBackup.first)
         }
-        guard let json = file.fields["monitor"], (try? json.flag()) != true else { return }
+        if let json = file.fields["monitor"], (try? json.flag()) != true {
+            try takeMonitor(json, isOnHosts: isOnHosts)
+        }
+    }
+
+    private mutating func takeMonitor(_ json: JSONField, isOnHosts: Bool) throws(JSONError) {
         let section = try Section(
-            json, "\"monitor\"", of: (isOnHosts ? ["host"] : []) + ["alertmanagers"])
-        deployment.monitor.host = try hosts("host", in: section).first ?? deployment.monitor.host
+            json, "\"monitor\"", of: (isOnHosts ? Self.hostFields : []) + ["alertmanagers"])
+        deployment.monitor.hosts = try hosts(in: section) ?? deployment.monitor.hosts
         guard section.fields["alertmanagers"] != nil else { return }
         deployment.monitor.alertmanagers = try section.texts("alertmanagers", .endpoint)
     }
 
-    /// Returns the host that a field names; nil without the field.
+    /// Returns the hosts of the agents or of the monitors; nil if the section names none.
+    private func hosts(in section: Section) throws(JSONError) -> [String]? {
+        let given = Self.hostFields.filter { section.fields[$0] != nil }
+        guard let field = given.first else { return nil }
+        guard given.count == 1 else {
+            throw section.problem("host", "stands beside \"hosts\": remove it")
+        }
+        let names = try hosts(field, in: section)
+        guard (1...Self.copiesMax).contains(names.count) else {
+            throw section.problem(field, "must name 1 to \(Self.copiesMax) hosts")
+        }
+        return names
+    }
+
+    /// Returns the hosts that a field names.
     private func hosts(_ name: String, in section: Section, or others: [Deployment.Host] = [])
         throws(JSONError) -> [String]
     {
@@ -162,8 +190,8 @@ extension DeploymentReader {
         for host in names where !(deployment.hosts + others).contains(where: { $0.name == host }) {
             throw section.problem(name, "names \(host), which is not in \"hosts\"")
         }
-        guard Set(names).count == names.count, name == "hosts" || names.count <= 1 else {
-            throw section.problem(name, "names too many hosts, or one twice")
+        guard Set(names).count == names.count else {
+            throw section.problem(name, "names a host twice")
         }
         return names
     }

@@ -3,7 +3,7 @@ import TenonSecurity
 import TenonText
 import TenonWire
 
-/// The files without secrets for hosts with systemd, for Ansible and for Prometheus.
+/// The files without secrets for hosts with systemd, and for Ansible.
 ///
 /// The units themselves come with the package. These files only add drop-ins, so a new package also
 /// brings its new protections.
@@ -30,6 +30,9 @@ struct HostFiles {
             if let backup = partnerBackup(on: host) {
                 files.append(dropIn(following: backup, on: host))
             }
+            if deployment.monitor.hosts.contains(host.name) {
+                files.append(("hosts/\(host.name)/prometheus.yml", monitors.settings(on: host)))
+            }
             if let gateway = gateway(on: host) { files.append(dropIn(of: gateway, on: host)) }
         }
         return files + common
@@ -37,16 +40,18 @@ struct HostFiles {
 
     /// The files that a cluster on Kubernetes has too.
     var common: [(name: String, text: String)] {
-        [("prometheus/prometheus.yml", prometheus.fileText), ("env", environment)]
+        [("prometheus/prometheus.yml", monitors.settings(on: nil)), ("env", environment)]
     }
+
+    private var monitors: MonitorFiles { MonitorFiles(of: deployment) }
 
     private func backup(on host: Deployment.Host) -> Deployment.Backup? {
-        deployment.backup?.host == host.name ? deployment.backup : nil
+        deployment.backup?.hosts.contains(host.name) == true ? deployment.backup : nil
     }
 
-    /// Returns the backup that the host's follower reads. The follower runs beside the agent.
+    /// Returns the backup that the host's follower reads. The follower runs beside the first agent.
     private func partnerBackup(on host: Deployment.Host) -> Deployment.Backup? {
-        backup(on: host) == nil ? nil : deployment.partner?.backup
+        deployment.backup?.hosts.first == host.name ? deployment.partner?.backup : nil
     }
 
     private func gateway(on host: Deployment.Host) -> Deployment.Gateway? {
@@ -69,7 +74,7 @@ struct HostFiles {
     {
         let options =
             ["--to=" + backup.location, "--locality=city=\(host.city),dc=\(host.dc)"]
-            + backup.options
+            + backup.options + (backup.isKeptOnEachHost ? ["--name=" + host.name] : [])
         return dropIn(
             "tenon-backup", on: host, running: "tenon backup run " + options.joined(separator: " "),
             mounted: backup.isInS3 ? nil : backup.location,
@@ -137,57 +142,6 @@ struct HostFiles {
 
     // MARK: The operator's tools
 
-    private func targets(_ list: [String]) -> JSON { [["targets": .strings(list)]] }
-
-    private func httpEndpoints(of cluster: Deployment) -> [String] {
-        cluster.nodes.map { $0.host.endpoint(port: $0.httpPort) }
-    }
-
-    /// Returns the jobs of Prometheus, which finds its own files in the folder `certificates`.
-    /// They cover both clusters of a pair, because a lost site takes its Prometheus along.
-    func jobs(certificates: String) -> JSON {
-        let tls: JSON = [
-            "ca_file": .string(certificates + "/ca.pem"),
-            "cert_file": .string(certificates + "/client.pem"),
-            "key_file": .string(certificates + "/client.key"),
-        ]
-        var jobs = deployment.clustersOfFile.map { cluster -> JSON in
-            [
-                "job_name": cluster.side == .first ? "tenon" : "tenon-standby", "scheme": "https",
-                "tls_config": tls, "static_configs": targets(httpEndpoints(of: cluster)),
-            ]
-        }
-        let gateways = deployment.clustersOfFile.flatMap(\.hosts).filter { gateway(on: $0) != nil }
-            .map { $0.endpoint(port: Deployment.Gateway.monitorPort) }
-        if !gateways.isEmpty {
-            jobs.append(["job_name": "tenon-gateway", "static_configs": targets(gateways)])
-        }
-        return .array(jobs)
-    }
-
-    private var prometheus: JSON {
-        var rules: [String] = ["/usr/share/tenon/alerts.yml"]
-        if deployment.gateway != nil { rules.append("/usr/share/tenon/gateway-alerts.yml") }
-        let receivers = deployment.monitor.alertmanagers
-        // Both servers of a pair send alerts, which an Alertmanager joins if their labels are equal.
-        let relabeling: JSON = [["action": "labeldrop", "regex": "tenon_runbooks"]]
-        let console = httpEndpoints(of: deployment)[0]
-        return [
-            "global": [
-                "scrape_interval": "5s", "evaluation_interval": "5s",
-                "external_labels": [
-                    "tenon_runbooks": .string("https://\(console)/console/runbooks")
-                ],
-            ],
-            "rule_files": .strings(rules),
-            "alerting": [
-                "alert_relabel_configs": deployment.partner == nil ? [] : relabeling,
-                "alertmanagers": receivers.isEmpty ? [] : [["static_configs": targets(receivers)]],
-            ],
-            "scrape_configs": jobs(certificates: "certs"),
-        ]
-    }
-
     /// The cluster's group in Ansible's inventory.
     var group: JSON.Member {
         let hosts = deployment.hosts.map { JSON.Member($0.name, variables(of: $0)) }
@@ -211,7 +165,7 @@ struct HostFiles {
             "ansible_host": .string(host.address), "tenon_nodes": .array(nodes),
             "tenon_backup": .string(backup(on: host)?.location ?? ""),
             "tenon_gateway": .bool(gateway(on: host) != nil),
-            "tenon_prometheus": .bool(deployment.monitor.host == host.name),
+            "tenon_prometheus": .bool(deployment.monitor.hosts.contains(host.name)),
         ]
         guard let followed = partnerBackup(on: host) else { return all }
         return all.adding(["tenon_follower": .string(followed.location)])

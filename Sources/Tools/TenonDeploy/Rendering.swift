@@ -14,6 +14,9 @@ package struct Rendering {
     /// The files and folders that have changed, or would change, relative to the folder.
     package private(set) var changes: [String] = []
 
+    /// The steps with which the folder has adopted a running cluster, or would do so.
+    package private(set) var adoption: [String] = []
+
     private let deployment: Deployment
     private let folder: DeploymentFolder
     private let isDryRun: Bool
@@ -38,6 +41,11 @@ package struct Rendering {
             deployment, folder, isDryRun, time
         )
         try checkStandby()
+        if let found = Adoption(deployment, in: folder) {
+            adoption = try found.plan()
+            guard note(Adoption.name) else { return }
+            try found.carryOut(at: time)
+        }
         var parts: [HostFiles] = []
         for cluster in deployment.clusters {
             var history = try DeploymentHistory(in: folder[cluster.side])
@@ -45,6 +53,7 @@ package struct Rendering {
             try history.take(cluster)
             parts.append(HostFiles(cluster, history, folder[cluster.side]))
         }
+        try checkServices(source)
         let pods = try deployment.kubernetes.map { kubernetes throws(SecurityError) in
             try PodRecord(
                 kubernetes, nodeCount: deployment.nodes.count, members: members, in: folder)
@@ -66,6 +75,20 @@ package struct Rendering {
             try write("inventory.json", JSON.object(parts.map(\.group)).fileText)
         }
         try write("topology.json", Bytes(source))
+    }
+
+    /// Refuses a single point of failure. The unchanged file of a running cluster still renews its
+    /// certificates, and gets a warning.
+    private func checkServices(_ source: [UInt8]) throws(SecurityError) {
+        guard !folder.clusterID.exists || (try? folder.topology.read().array) != source else {
+            return
+        }
+        let problems = deployment.clusters.flatMap { cluster in
+            ServicePlaces(of: cluster).singlePoints.map {
+                cluster.side == .first ? $0 : $0 + " of \"standby\""
+            }
+        }
+        guard problems.isEmpty else { throw SecurityError(problems.joined(separator: "; ")) }
     }
 
     /// Refuses to lose sight of a standby, or to shorten a backup for a new one unasked.
@@ -108,7 +131,9 @@ package struct Rendering {
         let keys = cluster.nodes.filter(history.hasGeneratedKey).map(own.masterKey)
         let needed = [folder.file("ca/ca.key")] + (cluster.masterKey == .generated ? keys : [])
         if let lost = needed.first(where: { !$0.exists }) {
-            throw SecurityError("\(lost.path) is missing, and the cluster uses it: restore it")
+            throw SecurityError(
+                "\(lost.path) is missing, and the cluster uses it: restore it, or run the playbook adopt.yml"
+            )
         }
     }
 

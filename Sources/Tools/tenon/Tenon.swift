@@ -87,7 +87,9 @@ struct Tenon: AsyncParsableCommand {
                 ]),
             CommandGroup(
                 name: "Monitoring",
-                subcommands: [ConsoleCommand.self, Events.self, Slow.self, DebugCommand.self]),
+                subcommands: [
+                    ConsoleCommand.self, TopCommand.self, Events.self, Slow.self, DebugCommand.self,
+                ]),
             CommandGroup(
                 name: "Security",
                 subcommands: [

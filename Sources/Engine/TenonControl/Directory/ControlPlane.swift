@@ -231,9 +231,9 @@ package final class ControlPlane {
 
     // MARK: Orders of operators
 
-    /// Carries out an order, or refuses it.
+    /// Carries out an order, or refuses it. A dry run takes the same way, up to the commit (Rule P3).
     func direct(
-        _ order: DirectoryOrder, on tablet: Tablet, _ waiter: RequestWaiter
+        _ order: DirectoryOrder, isDryRun: Bool, on tablet: Tablet, _ waiter: RequestWaiter
     ) {
         do throws(Refusal) {
             if let refusal = replica.refusalUnlessLed(tablet) { throw refusal }
@@ -257,6 +257,10 @@ package final class ControlPlane {
             guard !change.isEmpty else { return gate.answer(waiter, .done) }
             let second = try replica.controller.state.useApproval(
                 of: order, by: waiter.client.caller.credential, at: time, in: &change)
+            if isDryRun, !isPlanted(.dryRunCommits) {
+                _ = try command(of: change)
+                return gate.answer(waiter, .done)
+            }
             var waiter = waiter
             if !order.isRoutine { access.noteCommand(.direct(order), by: waiter.client.caller) }
             if access.audit.isEnabled, !order.isRoutine {
@@ -276,7 +280,7 @@ package final class ControlPlane {
                 reading: KeyRead.all(of: .transaction(change.transaction)),
                 for: waiter)
         } catch {
-            if error.reason == .denied {
+            if error.reason == .denied, !isDryRun {
                 var event = access.event(for: .direct(order), by: waiter.client.caller)
                 event.outcome = .denied
                 loop.counters.requestsDenied += 1

@@ -61,7 +61,7 @@ package final class OrderQueue {
         now: Instant
     ) {
         guard !isResuming, tablet === replica.led, !waiting.isEmpty || isDirectoryBusy
-        else { return plane.direct(order, on: tablet, waiter) }
+        else { return plane.direct(order, isDryRun: request.isDryRun, on: tablet, waiter) }
         guard waiting.count < Self.waitingMax else {
             return gate.answer(waiter, .refusal(Self.crowded))
         }

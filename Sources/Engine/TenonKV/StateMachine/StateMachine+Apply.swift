@@ -29,6 +29,7 @@ extension StateMachine {
         if !events.isEmpty { events.removeAll(keepingCapacity: events.count <= 32) }
         if !changes.isEmpty { changes = [] }
         if !metExpiries.isEmpty { metExpiries = [] }
+        if !failedKeys.isEmpty { failedKeys = [] }
         if let missing = reads.refresh(in: self) { return .needs(missing) }
         do throws(KVError) {
             if entry.kind == .split { try applySplit(entry) }
@@ -301,6 +302,7 @@ extension StateMachine {
     /// the outcome is a refusal, and the client sends a new write.
     private func conditionFailed(_ key: Bytes, _ current: NewestValue?, _ run: EntryRun) -> Outcome?
     {
+        failedKeys.append(key)
         let bytes = current?.count ?? 0
         guard run.answerBytes + bytes <= configuration.entryAnswerBytesMax else {
             return .refused(

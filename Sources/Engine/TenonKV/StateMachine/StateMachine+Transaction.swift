@@ -35,12 +35,13 @@ extension StateMachine {
         _ transaction: Transaction, sharing verdict: ShareVerdict, at version: Timestamp,
         _ run: EntryRun
     ) -> TransactionPlan? {
-        let holds = transaction.conditions.allSatisfy {
+        let failed = transaction.conditions.first {
             let count = $0.condition.comparedCount
-            return $0.condition.holds(
+            return !$0.condition.holds(
                 ofNewest: run.reads.value(of: $0.key, withBytesIf: count, in: store))
         }
-        guard holds, verdict.succeeds,
+        if let failed { failedKeys.append(failed.key) }
+        guard case .none = failed, verdict.succeeds,
             transaction.scanned.isEmpty || !run.reads.hasPhantom(at: version)
         else {
             return nil

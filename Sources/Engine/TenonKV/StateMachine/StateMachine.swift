@@ -104,6 +104,8 @@ package final class StateMachine {
     package internal(set) var changes: [VersionedChange] = []
     /// The due values for which commands of the last step did not run (Rule S12).
     package internal(set) var metExpiries: [Expiry] = []
+    /// The keys whose conditions have failed in the last step. They have no influence on the state.
+    package internal(set) var failedKeys: [Bytes] = []
     package internal(set) var expiries = ExpiryHints()
     /// The last writes of a merge's source. Like ``changes``, they have no influence on the state.
     var journal = MergeJournal()

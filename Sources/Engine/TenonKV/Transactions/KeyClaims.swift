@@ -1,4 +1,4 @@
-internal import TenonCore
+package import TenonCore
 
 /// The keys and ranges that writes want, but do not lock yet. Unlike locks, claims may conflict
 /// with each other. They exist only in a leader's memory.
@@ -50,12 +50,22 @@ package struct KeyClaims {
     /// - Complexity: O(log ranges) for each key. A request with ranges visits all claims once.
     package func conflicts(with request: LockRequest) -> Bool {
         guard !counts.isEmpty || rangeCount > 0 else { return false }
-        return request.reads.contains { isClaimed($0) { $0.writes + $0.shares > 0 } }
-            || request.shares.contains { isClaimed($0.key) { $0.writes + $0.reads > 0 } }
-            || request.writes.contains { isClaimed($0) { $0 != Counts() } }
+        return request.reads.contains { excludes($0, in: .read) }
+            || request.shares.contains { excludes($0.key, in: .share) }
+            || request.writes.contains { excludes($0, in: .write) }
             || request.hasRanges && conflicts(withRangesOf: request)
             || rangeCount > 0
                 && request.sequences.contains { scanned.overlaps($0) || deleted.overlaps($0) }
+    }
+
+    /// Whether a claim conflicts with this use of `key`.
+    @inline(__always)
+    package func excludes(_ key: Bytes, in mode: LockMode) -> Bool {
+        switch mode {
+        case .read: isClaimed(key) { $0.writes + $0.shares > 0 }
+        case .share: isClaimed(key) { $0.writes + $0.reads > 0 }
+        case .write: isClaimed(key) { $0 != Counts() }
+        }
     }
 
     private func isClaimed(_ key: Bytes, where isConflict: (Counts) -> Bool) -> Bool {

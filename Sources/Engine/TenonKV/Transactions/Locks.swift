@@ -202,6 +202,14 @@ package struct LockTable {
         return holders
     }
 
+    /// Whether an open transaction has locked `key` itself against this use.
+    package func excludes(_ key: Bytes, in mode: LockMode) -> Bool {
+        if mode == .read ? writer(of: key) != nil : keys.slot(of: key) != nil { return true }
+        var holders: Set<TransactionID> = []
+        if mode != .share { sums.addHolders(of: key, to: &holders) }
+        return !holders.isEmpty
+    }
+
     /// Returns the open transactions that append to a sequence of `request`.
     package func appenders(beside request: LockRequest) -> [TransactionID] {
         appends.appenders(to: request.sequences)

@@ -116,6 +116,7 @@ final class NodeMonitor {
         control.leadership.follow(control.health.updateForecast(now: now), now: now)
         control.health.reportVitals(now: now)
         loop.effects.slowOperations = gate.meter.takeSlow(at: loop.clock.eventTime, salt: keySalt)
+        loop.effects.loadSamples = gate.sampler.endRound(salt: keySalt)
     }
 
     /// The division of the memory budget at the last census.
@@ -123,7 +124,7 @@ final class NodeMonitor {
         MemoryShares(loop.configuration, replicaBytes: host.census.replicaMemoryBytes)
     }
 
-    /// The secret that hides the keys of slow operations. With TLS, all nodes use the same secret.
+    /// The secret that hides the keys in observations. With TLS, all nodes use the same secret.
     private var keySalt: Secret {
         guard gate.access.rules.auditSecret == .empty else { return gate.access.rules.auditSecret }
         var writer = ByteWriter()

@@ -91,6 +91,12 @@ extension Node {
         try gate.access.admit(serverRequest: request, of: gate[connection])
     }
 
+    /// Returns whether the client of an admitted request may read a key (Rule P2).
+    package func readableKeys(of connection: ConnectionID) -> @Sendable (Bytes, KeyspaceID) -> Bool
+    {
+        gate.access.readableKeys(of: gate[connection])
+    }
+
     /// Queues an event that the server has seen, such as a refused connection.
     package func record(_ event: AuditEvent) { gate.access.record(event) }
 

@@ -119,7 +119,8 @@ final class TabletVisits {
         let helpers = workers?.mayHelp(withTablets: visited.count) == true ? workers : nil
         var next = 0
         work = 0
-        while next < visited.count, work < workMax {
+        let bound = gate.shedding.isActive(now: now) ? max(1, workMax / 8) : workMax
+        while next < visited.count, work < bound {
             if let helpers {
                 let group = visited[next...].prefix(TabletWorkers.groupMax)
                 visit(group, with: helpers, in: turn, through: &output)

@@ -64,8 +64,11 @@ final class ClientRequests {
                 try begin(frame.id, bytes: frame.body.count, of: client, signature, now: now) {
                     try Request(from: frame.body)
                 }
+                gate.sampler.count(frame.body, of: client.account)
             case .requestBatch:
                 let batch = try RequestBatch(from: frame.body)
+                // The checks find the principal.
+                defer { gate.sampler.count(batch, of: client.account) }
                 if beginTogether(batch, of: client, now: now) { return }
                 for member in batch.members {
                     begin(member.id, bytes: member.countedBytes, of: client, .unchecked, now: now) {
@@ -181,7 +184,8 @@ final class ClientRequests {
         case .direct(let order):
             control.orders.submit(order, in: single.request, for: waiter, to: tablet, now: now)
         case .transferLeadership(let node):
-            gate.answer(waiter, tablet.transferLeadership(to: node, now: now))
+            let isDryRun = single.request.isDryRun
+            gate.answer(waiter, tablet.transferLeadership(to: node, isDryRun: isDryRun, now: now))
         case .contentDigest: gate.answer(waiter, tablet.orderContentDigest())
         case .write, .describe, .status, .activity, .injectFault, .clearFaults, .acceptClock,
             .security,
@@ -215,6 +219,8 @@ final class ClientRequests {
         case .security(.checkMasterKey): return control.keys.checkMasterKey()
         case .security: return .refusal(Self.noCertificates)
         case .monitor: return .refusal(Refusal(.invalid, "only a server keeps observations"))
+        case .acceptClock where single.request.isDryRun, .compact where single.request.isDryRun:
+            return .done
         case .acceptClock: return control.time.acceptClock(now: now)
         case .compact(let keyspace):
             try checkEpoch(of: single)

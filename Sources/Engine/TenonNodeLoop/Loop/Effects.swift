@@ -38,6 +38,7 @@ package struct Effects: Sendable {
     package var notices: [Notice] = []
     /// Requests that took longer than ``NodeConfiguration/slowBound``.
     package var slowOperations: [SlowOperation] = []
+    package var loadSamples: [LoadSample] = []
     /// The reason why the process must end, for example a failed write to the log; otherwise nil.
     package var halt: String?
     /// Whether a restart cannot help, for example because the node was removed from the cluster.

@@ -98,6 +98,7 @@ extension Tablet {
         noteChangesInPauses()
         applying.directoryWrites?.add(machine.changes)
         noteDueValues()
+        noteFailedConditions(into: &output)
         noteTransactionEvents(into: &output)
     }
 

@@ -68,11 +68,13 @@ extension Tablet {
     }
 
     /// Hands the leadership to `node`, at the request of a client.
-    package func transferLeadership(to node: NodeID, now: Instant) -> Answer {
+    package func transferLeadership(to node: NodeID, isDryRun: Bool = false, now: Instant) -> Answer
+    {
         guard servesAsLeader else { return .refusal(notServing) }
         guard let target = raft.membership.incoming.first(where: { $0.node == node }) else {
             return .refusal(Refusal(.invalid, "node \(node) has no voter of tablet \(id)"))
         }
+        guard !isDryRun else { return .done }
         do throws(TransferError) {
             try raft.transferLeadership(to: target.replica, now: now)
             return .done

@@ -15,6 +15,8 @@ struct ProposedLocks {
 
     func conflicts(with request: LockRequest) -> Bool { claims.conflicts(with: request) }
 
+    func excludes(_ key: Bytes, in mode: LockMode) -> Bool { claims.excludes(key, in: mode) }
+
     mutating func add(_ request: LockRequest) {
         drafted.append(request)
         claims.addKeys(of: request)

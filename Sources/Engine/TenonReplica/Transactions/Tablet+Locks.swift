@@ -83,6 +83,7 @@ extension Tablet {
 
     /// Queues a write behind the locks, or refuses it.
     func wait(_ locked: LockedWrite, into output: inout TabletOutput) {
+        noteConflict(of: locked.request, into: &output)
         // An early refusal tells the client that the write has not run.
         guard locked.write.waiter.arrivedAt + TurnSchedule.upkeepInterval < locked.write.deadline
         else { return answer(locked.write.waiter, .refusal(Tablet.locked), into: &output) }

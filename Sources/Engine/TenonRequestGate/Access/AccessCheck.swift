@@ -49,7 +49,7 @@ package final class AccessCheck {
         waiter.rulesVersion = copy.rules.version
         guard request.body.isForData else {
             try requirePermission(request, nil, caller)
-            if request.body.isAlwaysAudited {
+            if request.body.isAlwaysAudited, !request.isDryRun {
                 noteCommand(request.body, by: caller)
                 waiter.followUp = FollowUp(event(for: request.body, by: caller), in: audit)
             }
@@ -122,6 +122,16 @@ package final class AccessCheck {
         guard request.body.isAlwaysAudited else { return nil }
         noteCommand(request.body, by: client.caller)
         return event(for: request.body, by: client.caller)
+    }
+
+    /// Returns whether a client may read a key. A dropped keyspace shows no key to anybody.
+    package func readableKeys(of client: ClientConnection?) -> @Sendable (Bytes, KeyspaceID) -> Bool
+    {
+        let rights = client?.caller.rights ?? Rights()
+        let living = Set(cluster.directory.keyspaces.filter { !$0.isDropped }.map(\.id))
+        return { key, keyspace in
+            living.contains(keyspace) && rights.allows(.read, key, in: keyspace)
+        }
     }
 
     /// Lets the answer to an admitted deletion of a range cause an event, in every audit mode. A
@@ -372,7 +382,7 @@ extension Operation {
 
 extension RequestBody {
     /// Returns the operation of a write; nil for any other request.
-    fileprivate func decodedOperation() throws(Refusal) -> Operation? {
+    func decodedOperation() throws(Refusal) -> Operation? {
         guard case .write(let command) = self else { return nil }
         var reader = ByteReader(command)
         do throws(DecodingError) {

@@ -187,7 +187,8 @@ enum Permission {
         let isAllowed =
             switch body {
             case .describe, .direct(.join): true
-            case .monitor(.report): isMember
+            case .monitor(.report), .monitor(.slowClients), .monitor(.hotspots), .monitor(.minutes):
+                isMember
             case .scan: isMember && keyspace == .audit
             case .write: isMember && keyspace == .audit && isAppend(operation, rules)
             default: false

@@ -65,13 +65,9 @@ extension AccessCheck {
 
     /// Returns an event of a caller, at the present time.
     func event(_ verb: String, by caller: Caller, detail: String = "") -> AuditEvent {
-        // The gateway records the address of its own client, in the event `login`.
-        let holder = caller.credential.holder
-        let address = caller.credential.address
-        let source = holder.isNode && caller.node == nil ? "HTTP at \(holder)" : address
+        let source = caller.source
         return AuditEvent(
-            verb, by: caller.principal.name, from: source, at: clock.eventTime,
-            detail: detail)
+            verb, by: source.principal, from: source.address, at: clock.eventTime, detail: detail)
     }
 
     /// Returns the event of a request, without keys.

@@ -17,6 +17,11 @@ extension Directory {
         return copy
     }
 
+    /// Replaces the keyspaces and tablets of a clipped directory by all those of a ``layout``.
+    package mutating func complete(with layout: Directory) {
+        (keyspaces, tablets, isClipped) = (layout.keyspaces, layout.tablets, false)
+    }
+
     /// Returns the directory with only the keyspaces and borders that `rights` concern.
     package func clipped(to rights: Rights) -> Directory {
         var copy = self

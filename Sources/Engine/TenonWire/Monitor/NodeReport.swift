@@ -14,6 +14,15 @@ package enum MonitorRequest: UInt8, Hashable, Sendable {
     case log = 5
     /// Returns ``Directory/layout``.
     case layout = 6
+
+    // Nodes know the following requests from ``ClusterVersion/safeDefaults`` on.
+
+    /// Returns a list of ``SlowOperation/WithClient``.
+    case slowClients = 7
+    /// Returns a list of ``Hotspot``.
+    case hotspots = 8
+    /// Returns a list of ``HistoryPoint``, with one point for each minute.
+    case minutes = 9
 }
 
 /// The part of a node's observations that the console shows.
@@ -47,7 +56,7 @@ extension NodeReport: WireValue {
     }
 }
 
-/// The figures of a node for one second.
+/// The figures of a node for one second, or their summary for a minute.
 package struct HistoryPoint: Hashable, Sendable {
     /// A figure of each point. Counts are for the second, and concern only keyspaces of users.
     package enum Series: Int, CaseIterable, Sendable {
@@ -58,6 +67,8 @@ package struct HistoryPoint: Hashable, Sendable {
 
     /// The number of points that a node keeps: ten minutes.
     package static let keptMax = 600
+    /// The number of points for whole minutes that a node keeps: a day.
+    package static let minutesMax = 1_440
 
     /// The end of the second.
     package var time: WallTime

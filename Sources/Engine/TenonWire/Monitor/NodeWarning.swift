@@ -8,7 +8,7 @@ package struct NodeWarning: Hashable, Sendable {
         case unknown
         case predictedFailure, diskFull, diskStalled, memory, quota, transaction, acknowledgement
         case masterKey, backupKey, plainBackups, certificate, coreDumps
-        case duties, lockout, assumedHold, auditLog
+        case duties, lockout, assumedHold, auditLog, volatileDisk
     }
 
     package var kind: Kind

@@ -33,6 +33,8 @@ package struct SlowOperation: Hashable, Sendable {
     /// The reason of a refusal; nil if the request was served.
     package var refusal: Refusal.Reason?
     package var trace = TraceContext.none
+    /// The sender; empty if the record has arrived without it.
+    package var client = RequestSource()
 
     package init(
         _ kind: RequestKind, keyspace: String, tablet: TabletID, duration: TimeSpan,
@@ -72,6 +74,25 @@ extension SlowOperation: WireValue {
         }
         refusal = Refusal.Reason(rawValue: try reader.uint8())
         trace = try TraceContext(from: &reader)
+    }
+}
+
+extension SlowOperation {
+    /// Layout: operation · client.
+    package struct WithClient: WireValue, Sendable {
+        package var operation: SlowOperation
+
+        package init(_ operation: SlowOperation) { self.operation = operation }
+
+        package func encode(to writer: inout ByteWriter) {
+            operation.encode(to: &writer)
+            operation.client.encode(to: &writer)
+        }
+
+        package init(from reader: inout ByteReader) throws(DecodingError) {
+            operation = try SlowOperation(from: &reader)
+            operation.client = try RequestSource(from: &reader)
+        }
     }
 }
 

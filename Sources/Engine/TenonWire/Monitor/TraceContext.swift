@@ -17,6 +17,9 @@ package struct TraceContext: Hashable, Sendable {
     /// express it, because that has only eight flags.
     package static let restore = TraceContext(flags: 1 << 31)
 
+    /// The context of a dry run: the node makes all checks, and changes nothing.
+    package static let dryRun = TraceContext(flags: 1 << 29)
+
     /// Whether the request belongs to a restore, or to the follower of a standby.
     package var isRestore: Bool { flags & Self.restore.flags != 0 }
 

@@ -9,6 +9,8 @@ package struct ExecutorSettings: Sendable {
     package var history: Duration? = .seconds(3_600)
     /// The time between two progress reports to a quiet watch.
     package var progressInterval = Duration.seconds(600)
+    /// The address of all gateways in the list of members; nil for the address of each.
+    package var clientURL: String?
 
     package init() {}
 
@@ -266,7 +268,11 @@ final class BatchExecutor {
         case .status: response = store.head.status(of: sideReads.memberID)
         case .members:
             var list = EtcdMemberListResponse()
-            list.members = service.members.withLock { $0 }.map(EtcdMember.init(url:))
+            list.members = service.members.withLock { $0 }.map { url in
+                var member = EtcdMember(url: url)
+                member.clientUrls = [settings.clientURL ?? url]
+                return member
+            }
             response = list
         case .alarms: response = EtcdAlarmResponse()
         case .defragment: response = EtcdDefragmentResponse()

@@ -11,10 +11,15 @@ const state = {
   // 'ok', 'silent' if the node does not answer, or 'denied'.
   contact: 'ok', problem: '',
   lost: [], whatIf: null, sortedBy: 'Requests/s', onlyProblems: false,
+  // The length of the charts; 0 for ten minutes. The last answer of each path besides the overview.
+  minutes: 0, extras: {},
+  // Whether `tenon console` serves the page, and not a node.
+  isLocal: false,
   change(values) {
     Object.assign(state, values);
     draw();
     if (values.lost) askWhatIf();
+    if (values.minutes) askExtra();
   },
 };
 
@@ -27,11 +32,12 @@ function takeToken() {
   history.replaceState(null, '', location.pathname);
 }
 
-async function get(path) {
+async function get(path, wait = state.isLocal ? 3 * patience : patience) {
   const token = sessionStorage.getItem('token');
   const response = await fetch(path, {
-    headers: token ? { Authorization: `Bearer ${token}` } : {}, signal: AbortSignal.timeout(patience),
+    headers: token ? { Authorization: `Bearer ${token}` } : {}, signal: AbortSignal.timeout(wait),
   });
+  state.isLocal ||= response.headers.has('Tenon-Console');
   const body = await response.json();
   if (!response.ok) throw Object.assign(new Error(body.message), { status: response.status });
   return body;
@@ -44,13 +50,26 @@ async function askWhatIf() {
   if (lost === state.lost) state.change({ whatIf: answer && { ...answer, asked: lost } });
 }
 
+// Asks for the further data that the present screen needs. The minutes of a day change slowly.
+async function askExtra() {
+  const screen = currentScreen().id;
+  const path = screen === 'load' ? '/v1/load' : screen === 'overview' && state.minutes ? '/v1/day' : null;
+  if (!path || Date.now() < state.extras[path]?.validUntil) return;
+  const answer = await get(path, 3 * patience).catch(error => ({ problem: error.message }));
+  const validUntil = Date.now() + (answer.timeMs?.length ? 20e3 : 0);
+  state.change({ extras: { ...state.extras, [path]: { ...answer, validUntil } } });
+}
+
+const currentScreen = () => screens.find(screen => `#${screen.id}` === location.hash) ?? screens[0];
+
 async function refresh() {
   try {
-    const data = await get('/v1/overview');
+    const data = await get('/v1/overview', state.data ? undefined : 3 * patience);
     const known = state.lost.filter(name => data.nodes.some(node => node.name === name));
     if (known.length < state.lost.length) state.lost = known;
     state.change({ data, receivedAt: Date.now(), contact: 'ok' });
     if (known.length) askWhatIf();
+    await askExtra();
   } catch (error) {
     const isDenied = error.status === 401 || error.status === 403;
     state.change({ contact: isDenied ? 'denied' : 'silent', problem: error.status ? error.message : '' });
@@ -86,13 +105,14 @@ function otherConsoles({ nodes, servedBy }) {
   const token = sessionStorage.getItem('token');
   const others = nodes.filter(node => node.name !== servedBy && /^https?:\/\//.test(node.http ?? ''));
   const link = node => h('a.button', { href: `${node.http}/console${token ? `#token=${token}` : ''}` }, node.name);
-  return others.length > 0 && h('.links', 'Open the console of', others.map(link));
+  return !state.isLocal && others.length > 0 && h('.links', 'Open the console of', others.map(link));
 }
 
 function banner() {
   const { data, contact, receivedAt } = state;
   if (contact === 'silent') {
-    return h('.banner.bad', sign('bad'), h('p', h('strong', { role: 'alert' }, `${data?.servedBy ?? 'This node'} does not answer. `),
+    const silence = state.isLocal ? 'No node answers, or tenon console has ended.' : `${data?.servedBy ?? 'This node'} does not answer.`;
+    return h('.banner.bad', sign('bad'), h('p', h('strong', { role: 'alert' }, `${silence} `),
       data ? `The figures are ${span(Date.now() - receivedAt)} old.` : state.problem), data && otherConsoles(data));
   }
   return data?.unreadyReasons.length > 0 && h('.banner.warn', sign('warn'),
@@ -101,7 +121,7 @@ function banner() {
 }
 
 function draw() {
-  const current = screens.find(screen => `#${screen.id}` === location.hash) ?? screens[0];
+  const current = currentScreen();
   const data = state.contact === 'denied' ? null : state.data;
   const mode = data && (state.contact === 'ok' ? modeOf(data) : { tone: 'plain', name: 'Unknown' });
   document.title = data ? `${mode.name} · ${current.title} · Tenon` : 'Tenon';
@@ -122,7 +142,9 @@ function draw() {
 
 addEventListener('hashchange', () => {
   takeToken();
-  if (state.contact === 'denied') refresh(); else draw();
+  if (state.contact === 'denied') return refresh();
+  draw();
+  askExtra();
 });
 takeToken();
 poll();

@@ -84,6 +84,10 @@ export const sign = tone => h('svg.sign', { class: tone, viewBox: '0 0 16 16', '
 
 export const badge = (tone, text) => h('span.badge', { class: tone }, sign(tone), text);
 
+export const title = (text, ...note) => h('.title', h('h1', text), h('p.note', note));
+
+export const runbook = (id, text = 'Runbook') => h('a', { href: `/console/runbooks#${id}` }, text);
+
 export const card = (title, note, ...content) =>
   h('section.card', h('.card-head', h('h2', title), note && h('p.note', note)), content);
 
@@ -109,10 +113,12 @@ function ceiling(value) {
   return unit * [1, 2, 3, 4, 6, 8, 10].find(step => step * unit >= Math.max(2, value));
 }
 
-// A new cluster has little history, so the window grows from one minute to ten.
+// A new cluster has little history, so the window grows with it.
+const windowMinutes = [1, 2, 4, 10, 12, 24, 60, 120, 360, 720, 1440];
+
 function windowOf(times) {
   const end = times.at(-1) ?? 0;
-  const length = [60e3, 120e3, 240e3, 600e3].find(value => value >= end - times[0]) ?? 600e3;
+  const length = 60e3 * (windowMinutes.find(minutes => 60e3 * minutes >= end - times[0]) ?? 10);
   return { start: end - length, length };
 }
 

@@ -1,7 +1,8 @@
-// The six screens. Each is a function from the answer of /v1/overview to elements.
+// The screens. Each is a function from the answer of /v1/overview to elements.
 import {
-  h, badge, sign, card, empty, meter, table, chart, sparkline, count, plural, list, clock, sum, micros, bytes, span,
+  h, badge, sign, card, empty, meter, table, chart, sparkline, count, plural, list, clock, sum, micros, bytes, span, title, runbook,
 } from './drawing.js';
+import { load } from './load.js';
 
 const modes = {
   'normal': ['good', 'Normal'], 'node-lost': ['warn', 'Node lost'], 'dc-lost': ['warn', 'Datacenter lost'],
@@ -16,8 +17,6 @@ export function modeOf(data) {
 }
 
 const names = nodes => nodes.map(node => node.name);
-const title = (text, ...note) => h('.title', h('h1', text), h('p.note', note));
-const runbook = (id, text = 'Runbook') => h('a', { href: `/console/runbooks#${id}` }, text);
 
 // Returns [{ name, nodes }] for each value of `key`, in the order of the nodes.
 function groups(nodes, key) {
@@ -43,11 +42,19 @@ function spareText(spare, data) {
   return new Intl.ListFormat('en', { type: 'disjunction' }).format(parts);
 }
 
-// Returns a finding with its next steps. The cluster marks commands with backticks.
-function finding({ severity, text, next, runbook: id }) {
+// Returns findings with their next steps. Findings with the same steps share them, and no step
+// appears twice. The cluster marks commands with backticks.
+function findingList(all) {
   const marked = words => words.split('`').map((part, place) => place % 2 ? h('code', part) : part);
-  return h('li', sign(severity === 'stopped' ? 'bad' : 'warn'),
-    h('div', h('p', marked(text), ' · ', runbook(id)), next.map(step => h('p.note', 'Next: ', marked(step.text)))));
+  const shown = new Set();
+  const alike = groups(all, ({ severity, runbook: id, next }) => JSON.stringify([severity, id, next]));
+  return alike.map(({ nodes: members }) => {
+    const { severity, runbook: id, next } = members[0];
+    const steps = next.map(step => step.text).filter(text => !shown.has(text) && shown.add(text));
+    return h('li', sign(severity === 'stopped' ? 'bad' : 'warn'), h('div',
+      members.map(({ text }, place) => h('p', marked(text), place === members.length - 1 && [' · ', runbook(id)])),
+      steps.map(text => h('p.note', 'Next: ', marked(text)))));
+  });
 }
 
 function healthOf(keyspace, data) {
@@ -104,7 +111,7 @@ function findings(data) {
   const shown = data.findings.filter(({ severity }) => severity !== 'warning');
   const hidden = data.findingCount - data.findings.length;
   return shown.length > 0 && card('Findings', hidden > 0 ? `tenon status --json lists ${count(hidden)} more.` : '',
-    h('ul.remarks.findings', shown.map(finding)));
+    h('ul.remarks.findings', findingList(shown)));
 }
 
 const isOfStandby = ({ kind }) => kind === 'standbyBehind' || kind === 'standbyDiffers';
@@ -165,7 +172,7 @@ function pair(data) {
       figure && h('p.figure', figure), facts.filter(Boolean).map(fact => h('p.note', fact))));
   const warnings = data.findings.filter(isOfStandby);
   return card('Primary and standby', 'The standby follows the backup of the primary.', h('ol.stations', stations.map(station)),
-    warnings.length > 0 && h('ul.remarks.findings', warnings.map(finding)));
+    warnings.length > 0 && h('ul.remarks.findings', findingList(warnings)));
 }
 
 function tiles({ history, stopped }) {
@@ -243,15 +250,30 @@ function nodeTable(data) {
     ['Reserve', known(node => bytes(node.diskReserveBytes)), 'number'], ['Memory', known(node => bytes(node.memoryBytes)), 'number'],
     ['Processor', known(node => `${Math.round(node.cpuMicros / 1e4)} %`), 'number'],
     ['Up for', known(node => span(node.uptimeMs)), 'number'], ['Release', known(node => node.release)]], data.nodes),
-  warnings.length + remarks.length > 0 && h('ul.remarks', warnings.map(finding), remarks.map(text => h('li', sign('warn'), text))));
+  warnings.length + remarks.length > 0 && h('ul.remarks', findingList(warnings), remarks.map(text => h('li', sign('warn'), text))));
 }
 
-function overview(data) {
-  const { history } = data;
-  const lines = (writes, reads) => [{ name: 'Writes', values: writes, kind: 'first' }, { name: 'Reads', values: reads, kind: 'second' }];
-  return [verdict(data), findings(data), pair(data), tiles(data), places(data),
-    h('.pair', chart('Operations per second', history.timeMs, lines(history.writes, history.reads), count),
-      chart('Latency, p99', history.timeMs, lines(history.writeP99Micros, history.readP99Micros), micros)),
+const historyLengths = { '10 minutes': 0, '1 hour': 60, '6 hours': 360, '24 hours': 1440 };
+
+// The overview has the seconds of ten minutes, and /v1/day the minutes of a day.
+function charts(data, state) {
+  const choice = ([text, minutes]) =>
+    h('button.choice.calm', { 'aria-pressed': state.minutes === minutes, onclick: () => state.change({ minutes }) }, text);
+  const choices = h('.choices.flat', { role: 'group', 'aria-label': 'History' }, h('div', Object.entries(historyLengths).map(choice)));
+  const history = state.minutes ? state.extras['/v1/day'] : data.history;
+  if (state.minutes && !history?.timeMs?.length) {
+    return [choices, h('.card', empty(history?.problem ?? (history ? 'The first minute has not ended.' : 'Asking the nodes…')))];
+  }
+  const start = state.minutes && history.timeMs.findIndex(time => time > history.timeMs.at(-1) - 60e3 * state.minutes);
+  const times = history.timeMs.slice(start);
+  const lines = (writes, reads) =>
+    [{ name: 'Writes', values: writes.slice(start), kind: 'first' }, { name: 'Reads', values: reads.slice(start), kind: 'second' }];
+  return [choices, h('.pair', chart('Operations per second', times, lines(history.writes, history.reads), count),
+    chart(state.minutes ? 'Latency, worst p99 of a minute' : 'Latency, p99', times, lines(history.writeP99Micros, history.readP99Micros), micros))];
+}
+
+function overview(data, state) {
+  return [verdict(data), findings(data), pair(data), tiles(data), places(data), charts(data, state),
     nodeTable(data)];
 }
 
@@ -408,14 +430,17 @@ function tablets(data, state) {
 
 // Drills
 
+const drillInterval = 90 * 864e5;
+
 function drills(data) {
   const ago = time => `${span(data.timeMs - time)} ago`;
   const tile = level => {
     const passed = Math.max(0, ...data.drills.filter(drill => drill.level === level).map(drill => drill.passedAtMs ?? 0));
     const [tone, text] = !passed ? [level === data.levelToRehearse && !data.pair?.follower ? 'warn' : 'plain', 'Not rehearsed']
-      : data.timeMs - passed > 90 * 864e5 ? ['warn', 'Overdue'] : ['good', 'Passed'];
+      : data.timeMs - passed > drillInterval ? ['warn', 'Overdue'] : ['good', 'Passed'];
     return h('.card.rehearsal', h('.card-head', h('h2', `Loss of a ${levels[level][0]}`), badge(tone, text)),
-      h('p.figure', passed ? ago(passed) : 'never'), h('code', `tenon drill run custom --lose ${level}=…`));
+      h('p.figure', passed ? ago(passed) : 'never'),
+      passed > 0 && h('p.note', `The next drill is due on ${new Date(passed + drillInterval).toISOString().slice(0, 10)}.`), h('code', `tenon drill run custom --lose ${level}=…`));
   };
   return [title('Drills', 'A drill injects a fault under load, and checks that no acknowledged write is lost. ', runbook('a-drill-is-overdue')),
     h('.thirds', Object.keys(levels).map(tile)),
@@ -441,5 +466,5 @@ function events(data, state) {
       shown.length ? h('ol.events', shown.map(line)) : empty('Nothing to report.', 'Each node remembers the events since its start.'))];
 }
 
-export const screens = Object.entries({ overview, keyspaces, network, tablets, drills, events })
+export const screens = Object.entries({ overview, load, keyspaces, network, tablets, drills, events })
   .map(([id, draw]) => ({ id, title: id[0].toUpperCase() + id.slice(1), draw }));

@@ -139,7 +139,6 @@ package final class Gatekeeper: Sendable {
                 "this address requires a client certificate: see `tenon cert client`",
                 transport)
         }
-        if need == .transport { return Visitor() }
         guard let rules = rules.withLock({ $0 }) else { throw .starting }
         if let problem = transport.peer?.problem(at: time, credentials().authorities, rules) {
             throw deny(.unauthorized, problem, transport)

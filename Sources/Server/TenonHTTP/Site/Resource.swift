@@ -26,14 +26,14 @@ enum Resource: Hashable, Sendable {
         case history = "/v1/history"
         case overview = "/v1/overview"
         case whatIf = "/v1/what-if"
+        case load = "/v1/load"
+        case day = "/v1/day"
     }
 
     /// The proof that a request needs.
     enum Need {
-        /// None. Load balancers have no certificate.
+        /// None. Load balancers, and browsers that follow an alert, have no certificate.
         case nothing
-        /// The certificate that the transport demands.
-        case transport
         /// A principal with any duty.
         case duty
         /// A service token, whose rights the leader of the tablet checks.
@@ -114,8 +114,7 @@ enum Resource: Hashable, Sendable {
 
     var need: Need {
         switch self {
-        case .live, .ready: .nothing
-        case .file, .redirection: .transport
+        case .live, .ready, .file, .redirection: .nothing
         case .observation: .duty
         case .key, .scan, .operation, .frames, .watch, .lock: .token
         }

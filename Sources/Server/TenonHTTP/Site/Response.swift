@@ -67,6 +67,10 @@ struct Response: Error, Sendable {
         Response(.serviceUnavailable, error: "overloaded", message + ": try again in a second")
     }
 
+    static func redirection(to path: String) -> Response {
+        Response(.found, type: "text/plain", []).with("Location", path)
+    }
+
     static let alive = Response(json: ["ok": true])
     static let starting = Response(TenonError.starting)
 

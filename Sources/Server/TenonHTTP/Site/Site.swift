@@ -85,7 +85,7 @@ struct Site: Sendable {
                     "the node's event loop has not run for 10 s: restart the node")
         case .ready: readiness(observer.unreadyReasons)
         case .file(let name): SiteFile.response(name)
-        case .redirection(let path): Response(.found, type: "text/plain", []).with("Location", path)
+        case .redirection(let path): .redirection(to: path)
         case .observation, .key, .scan, .operation, .frames, .watch, .lock: nil
         }
     }
@@ -120,30 +120,15 @@ struct Site: Sendable {
                 Response(type: "text/plain; version=0.0.4; charset=utf-8", $0)
             }
         case .status: return await observer.status().map { Response(json: $0) }
-        case .cluster:
-            return await observer.survey().map { Response(type: Response.jsonType, $0.statusText) }
         case .events:
             return Response(json: ["events": .array(observer.events.map { $0.json(on: name) })])
         case .slow:
             let operations = observer.slowOperations.map { $0.json(on: name) }
             return Response(json: ["operations": .array(operations)])
         case .history: return Response(json: observer.history.json)
-        case .overview:
-            return await observer.survey().map {
-                Response(json: $0.overview(for: request.visitor.rights))
-            }
-        case .whatIf: return try await whatIf(request.target)
-        }
-    }
-
-    private func whatIf(_ target: RequestTarget) async throws(Response) -> Response? {
-        let list = try target.parameters(allowing: ["lose"])["lose"]?.array ?? []
-        let names = String(decoding: list, as: UTF8.self).split(separator: ",").map(String.init)
-        guard let survey = await observer.survey() else { return nil }
-        do {
-            return Response(json: try survey.whatIf(losing: names))
-        } catch {
-            throw Response(.unprocessableEntity, error: "invalid", error.description)
+        case .cluster, .overview, .whatIf, .load, .day:
+            return try await observer.surveyor?.answer(
+                observation, request.target, for: request.visitor.rights)
         }
     }
 }

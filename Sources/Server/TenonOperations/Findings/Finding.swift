@@ -125,7 +125,7 @@ extension Finding.Kind {
         case .node(.certificate): "a-certificate-expires"
         case .node(.auditLog): "audit-events-are-lost"
         case .node(.plainBackups), .node(.coreDumps), .node(.duties), .node(.lockout),
-            .node(.assumedHold), .node(.unknown):
+            .node(.assumedHold), .node(.volatileDisk), .node(.unknown):
             "a-node-warns-of-a-setting"
         }
     }

@@ -45,6 +45,7 @@ extension SlowOperation {
         return [
             "time": .string(time.text), "node": .string(node), "op": .string("\(kind)"),
             "keyspace": .string(keyspace), "tablet": .integer(tablet.rawValue),
+            "principal": .string(client.principal), "address": .string(client.address),
             "keyDigest": keyText.map(JSON.string) ?? .null,
             "micros": .integer(duration.nanoseconds / 1_000), "phaseMicros": .object(parts),
             "refusal": refusal.map { .string("\($0)") } ?? .null,

@@ -1,7 +1,7 @@
 import TenonCore
 import TenonWire
 
-/// The recent past of a node: events, slow operations, and one point for each second.
+/// The recent past of a node: events, slow operations, and points for seconds and minutes.
 struct Journal {
     /// The number of events of one kind that a second may add. After the loss of a node, thousands
     /// of tablets report new leaders, which must not displace all other events.
@@ -10,6 +10,9 @@ struct Journal {
     private(set) var events = Ring<NodeEvent>(capacity: NodeEvent.keptMax)
     private(set) var slowOperations = Ring<SlowOperation>(capacity: SlowOperation.keptMax)
     private(set) var history = Ring<HistoryPoint>(capacity: HistoryPoint.keptMax)
+    private(set) var minutes = Ring<HistoryPoint>(capacity: HistoryPoint.minutesMax)
+    /// The points of the minute that has not ended.
+    private var openMinute: [HistoryPoint] = []
     /// The number of events of each kind since the node's start.
     private(set) var counts: [Notice.Event: UInt64] = [:]
     /// For each kind, the current second, its number of listed events, and the number of the last.
@@ -37,7 +40,18 @@ struct Journal {
     /// Adds the point for the time since the last reading.
     mutating func add(_ current: Totals, at time: WallTime) {
         defer { totals = current }
-        if let totals { history.append(current.point(since: totals, at: time)) }
+        if let totals { add(current.point(since: totals, at: time)) }
+    }
+
+    mutating func add(_ point: HistoryPoint) {
+        history.append(point)
+        let minute = (openMinute.first ?? point).time.milliseconds / 60_000
+        // While the cluster's time stands still, a minute has no end.
+        if minute != point.time.milliseconds / 60_000 || openMinute.count == HistoryPoint.keptMax {
+            let end = WallTime(milliseconds: (minute + 1) * 60_000)
+            minutes.append(HistoryPoint(summarizing: exchange(&openMinute, with: []), at: end))
+        }
+        openMinute.append(point)
     }
 }
 

@@ -15,7 +15,7 @@ package final class NodeObserver: Sendable {
         /// Returns the figures that only the server knows.
         var figures: @Sendable () -> ServerFigures
         /// Asks the nodes of the cluster, in the name of this node.
-        var surveyor: ClusterSurveyor
+        var client: TenonClient
 
         package init(
             read: @escaping @Sendable () async -> NodeReading,
@@ -23,13 +23,15 @@ package final class NodeObserver: Sendable {
         ) {
             self.read = read
             self.figures = figures
-            surveyor = ClusterSurveyor(client)
+            self.client = client
         }
     }
 
     private struct State {
         var journal = Journal()
+        var samples = SampleWindow()
         var source: Source?
+        var surveyor: ClusterSurveyor?
         var pulse: (at: ContinuousClock.Instant, unreadyReasons: [String])?
         /// The moment of the last pulse, and the instant at which its time was right.
         var moment: (was: ClusterMoment, at: ContinuousClock.Instant)
@@ -55,8 +57,10 @@ package final class NodeObserver: Sendable {
 
     /// Connects the observer to the node, which has read its data folder.
     package func attach(_ source: Source) {
+        let surveyor = ClusterSurveyor(
+            source.client, from: .node { (await source.read(), self.time) })
         state.withLock {
-            $0.source = source
+            ($0.source, $0.surveyor) = (source, surveyor)
             $0.pulse = $0.pulse ?? (.now, ["the node is starting"])
         }
     }
@@ -79,6 +83,10 @@ package final class NodeObserver: Sendable {
         state.withLock { state in for operation in operations { state.journal.add(operation) } }
     }
 
+    package func add(_ samples: [LoadSample]) {
+        state.withLock { $0.samples.add(samples, at: .now) }
+    }
+
     /// Adds a point to the history. Must be called once per second.
     ///
     /// - Returns: a notice if the mode of the cluster has changed.
@@ -88,6 +96,7 @@ package final class NodeObserver: Sendable {
         let mode = down.isEmpty ? .normal : ClusterMode(check(of: reading))
         return state.withLock {
             $0.journal.add(totals, at: time)
+            $0.samples.advance(to: .now)
             return $0.mode.note(mode, silent: down.compactMap { reading.directory.node($0)?.name })
         }
     }
@@ -126,6 +135,13 @@ package final class NodeObserver: Sendable {
         state.withLock { $0.journal.slowOperations }.elements
     }
 
+    package var minutes: [HistoryPoint] { state.withLock { $0.journal.minutes }.elements }
+
+    /// Returns the largest parts of the node's load, with the keys for which `isReadable` holds.
+    package func hotspots(showing isReadable: (Bytes, KeyspaceID) -> Bool) -> [Hotspot] {
+        state.withLock { $0.samples }.hotspots(showing: isReadable)
+    }
+
     // The following methods return nil while the node reads its data folder.
 
     /// Returns the metrics as text for Prometheus.
@@ -154,11 +170,8 @@ package final class NodeObserver: Sendable {
         return StatusReport([node]).json(node)
     }
 
-    /// Returns the state of all nodes, which is at most a second older than the call.
-    package func survey() async -> ClusterSurvey? {
-        guard let source else { return nil }
-        return await source.surveyor.survey(reading: source.read, at: time)
-    }
+    /// The view of the whole cluster from this node.
+    package var surveyor: ClusterSurveyor? { state.withLock { $0.surveyor } }
 
     private var source: Source? { state.withLock { $0.source } }
 

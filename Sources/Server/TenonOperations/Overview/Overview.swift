@@ -135,31 +135,10 @@ extension ClusterSurvey {
     /// The history of the whole cluster: the sums of all counts, and the worst of all percentiles.
     /// It ends with the last second that all answering nodes have reported.
     var history: [HistoryPoint] {
-        func second(of point: HistoryPoint) -> UInt64 { (point.time.milliseconds + 500) / 1_000 }
-        let answering = status.nodes.filter { $0.status != nil }.map(\.node.id)
-        let end = answering.compactMap { sightings[$0]?.report.history.last.map(second) }.min() ?? 0
-        var sums: [UInt64: HistoryPoint] = [:]
-        for sighting in sightings.values {
-            let points = sighting.report.history.map { (second(of: $0), $0) }
-            for (second, point) in Dictionary(points, uniquingKeysWith: { $1 })
-            where second <= end && end - second < HistoryPoint.keptMax {
-                sums[second, default: HistoryPoint(at: WallTime(milliseconds: second * 1_000))]
-                    .add(point)
-            }
-        }
-        return sums.values.sorted { $0.time < $1.time }
-    }
-}
-
-extension HistoryPoint {
-    fileprivate mutating func add(_ other: HistoryPoint) {
-        for series in Series.allCases {
-            switch series {
-            case .writeP99Micros, .readP99Micros, .logSyncP99Micros, .loopTurnP99Micros:
-                self[series] = max(self[series], other[series])
-            default: self[series] += other[series]
-            }
-        }
+        let end = answeringNodes.compactMap { sightings[$0.id]?.report.history.last?.time }.min()
+        return HistoryPoint.sum(
+            of: sightings.values.map(\.report.history), step: 1_000, count: HistoryPoint.keptMax,
+            until: end ?? WallTime(milliseconds: 0))
     }
 }
 

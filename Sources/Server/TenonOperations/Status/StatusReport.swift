@@ -64,8 +64,7 @@ package struct StatusReport: Sendable {
                 .min(by: { $0.unreadyReasons.count < $1.unreadyReasons.count }),
             let layout = try? await client.layout(of: source.node)
         {
-            (directory.keyspaces, directory.tablets) = (layout.keyspaces, layout.tablets)
-            directory.isClipped = false
+            directory.complete(with: layout)
         }
         self.init(nodes, in: directory)
     }

@@ -24,7 +24,7 @@ extension NodeDriver {
         guard isSupported else { return false }
         do {
             let event = try node.admit(serverRequest: request, from: connection)
-            perform(request.body) { answer in
+            perform(request.body, of: connection) { answer in
                 if var event {
                     if case .refusal = answer { event.outcome = .failed }
                     self.node.record(event)
@@ -37,7 +37,10 @@ extension NodeDriver {
         return true
     }
 
-    private func perform(_ body: RequestBody, _ reply: @escaping @Sendable (Answer) -> Void) {
+    private func perform(
+        _ body: RequestBody, of connection: ConnectionID,
+        _ reply: @escaping @Sendable (Answer) -> Void
+    ) {
         switch body {
         case .injectFault(let order):
             report(Notice(.warning, .faultInjected, "by order faulty from now on: \(order)"))
@@ -49,7 +52,9 @@ extension NodeDriver {
             reply(.done)
         case .security(let request): security?.perform(request, reply)
         case .monitor(let request):
-            monitoring.perform(request) { answer in self.loop.execute { reply(answer) } }
+            monitoring.perform(request, showing: node.readableKeys(of: connection)) { answer in
+                self.loop.execute { reply(answer) }
+            }
         default: reply(.refusal(Refusal(.invalid, "the request is not for the server")))
         }
     }
@@ -71,8 +76,11 @@ extension NodeDriver {
         if node.knowsAccessRules { monitoring.gatekeeper.adopt(node.accessRules) }
     }
 
-    /// Writes a notice to the log, and keeps it as an event.
-    func report(_ notice: Notice) { monitoring.report(notice, at: time) }
+    /// Writes a notice to the log, and keeps it as an event. The audit log records repairs.
+    func report(_ notice: Notice) {
+        monitoring.report(notice, at: time)
+        if let verb = repairs.auditVerb(of: notice) { security?.record(verb, detail: notice.text) }
+    }
 
     /// Takes a reading on the event loop. Any thread may call this method.
     func reading() async -> NodeReading {

@@ -59,6 +59,7 @@ final class NodeDriver: @unchecked Sendable {
     /// Nil with `--insecure`.
     private(set) var security: NodeSecurity?
     let monitoring: NodeMonitoring
+    var repairs = RepairTrail()
 
     init(
         node: consuming Node, in folder: DataDirectory, logThread: LogThread, loop: any EventLoop,
@@ -162,6 +163,7 @@ final class NodeDriver: @unchecked Sendable {
     private func perform(_ effects: Effects) {
         for notice in effects.notices { report(notice) }
         if !effects.slowOperations.isEmpty { monitoring.observer.add(effects.slowOperations) }
+        if !effects.loadSamples.isEmpty { monitoring.observer.add(effects.loadSamples) }
         if effects.hasNewRules { shareAccessRules() }
         if let reason = effects.halt { return halt(reason, isFinal: effects.isHaltFinal) }
         if let work = effects.logWork {

@@ -22,6 +22,8 @@ final class NodeMonitoring: Sendable {
 
     let observer: NodeObserver
     let gatekeeper: Gatekeeper
+    /// The warnings about unsafe settings.
+    let settingWarnings: [NodeWarning]
     private let http: HTTPServer
     private let localPort: LocalPort
     private let logger: Logger
@@ -46,6 +48,10 @@ final class NodeMonitoring: Sendable {
     {
         self.logger = logger
         self.ballast = ballast
+        let volatile = NodeWarning(
+            .volatileDisk,
+            "disk: \(settings.name) may keep its data only in memory (--allow-volatile)")
+        settingWarnings = settings.allowsVolatile ? [volatile] : []
         observer = NodeObserver(name: settings.name, at: .now)
         machine = MachineFigures(dataDirectory: settings.data) {
             try fileSystem.freeBytes(at: settings.data)
@@ -166,8 +172,15 @@ final class NodeMonitoring: Sendable {
 
     // MARK: Requests of clients
 
+    typealias KeyFilter = @Sendable (Bytes, KeyspaceID) -> Bool
+
     /// Computes the answer to a request that the node has allowed, and calls `reply` on any thread.
-    func perform(_ request: MonitorRequest, _ reply: @escaping @Sendable (Answer) -> Void) {
+    ///
+    /// - Parameter isReadable: whether the client may see a key.
+    func perform(
+        _ request: MonitorRequest, showing isReadable: @escaping KeyFilter,
+        _ reply: @escaping @Sendable (Answer) -> Void
+    ) {
         guard runningRequests.add(1, ordering: .relaxed).newValue <= Self.requestsMax else {
             runningRequests.subtract(1, ordering: .relaxed)
             return reply(
@@ -175,20 +188,26 @@ final class NodeMonitoring: Sendable {
                     Refusal(.overloaded, "too many observers ask", retryAfterMilliseconds: 100)))
         }
         Task {
-            let document = await document(for: request)
+            let document = await document(for: request, showing: isReadable)
             runningRequests.subtract(1, ordering: .relaxed)
             reply(
                 document.map(Answer.document) ?? .refusal(Refusal(.unavailable, "the node starts")))
         }
     }
 
-    private func document(for request: MonitorRequest) async -> Bytes? {
+    private func document(for request: MonitorRequest, showing isReadable: KeyFilter) async
+        -> Bytes?
+    {
         switch request {
         case .report: await observer.report()?.encoded()
         case .metrics: await observer.metrics().map { Bytes($0) }
         case .layout: await observer.layout()?.encoded()
         case .events: WireList(observer.events).encoded()
         case .slowOperations: WireList(observer.slowOperations).encoded()
+        case .slowClients:
+            WireList(observer.slowOperations.map { SlowOperation.WithClient($0) }).encoded()
+        case .hotspots: WireList(observer.hotspots(showing: isReadable)).encoded()
+        case .minutes: WireList(observer.minutes).encoded()
         case .log: Bytes((logger.handler as? NodeLog)?.recent ?? "")
         }
     }

@@ -261,7 +261,8 @@ final class NodeSecurity: @unchecked Sendable {
         let dumps = NodeWarning(.coreDumps, "core dumps: allowed on \(name) (--allow-core-dumps)")
         node.setServerWarnings(
             current.map { NodeWarning(.certificate, $0) }
-                + (ProcessResources.allowsCoreDumps ? [dumps] : []))
+                + (ProcessResources.allowsCoreDumps ? [dumps] : [])
+                + driver.monitoring.settingWarnings)
         node.counters.certificateSecondsLeft =
             (max(own.expiresAt, time).milliseconds - time.milliseconds) / 1_000
     }
@@ -346,7 +347,10 @@ final class NodeSecurity: @unchecked Sendable {
 
     private func certificateReport() -> CertificateReport {
         let own = certificates.current
-        let issuer = own.certificate.issuer
+        // After the loss of a CA, the node trusts the new one before it has its own certificate.
+        let newest = own.authorities.filter { $0.domain != nil }.max { $0.issuedAt < $1.issuedAt }
+        let isOwnCA = own.authorities.contains { $0.subject == own.certificate.issuer }
+        let issuer = (isOwnCA ? newest?.subject : nil) ?? own.certificate.issuer
         sightings.forgetOld(at: time, node.accessRules)
         let connected = connections.values.lazy.map(\.peer).filter { $0.issuer != issuer }.map(
             \.credential.holder)

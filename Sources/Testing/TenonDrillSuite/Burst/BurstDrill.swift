@@ -86,6 +86,7 @@ struct BurstDrill: OwnLoadDrill {
             .perSecond(figures.offeredRate), for: .seconds(figures.seconds))
         figures.reachedRate = tally.answered / figures.seconds
         figures.goodputRate = tally.acknowledged / figures.seconds
+        figures.senderPercent = tally.senderPercent
         figures.servedP99Ms = tally.servedDelays.p99Milliseconds ?? 0
         figures.refusalP99Ms = tally.refusalDelays.p99Milliseconds ?? 0
         figures.failedRequests = tally.failed

@@ -7,6 +7,12 @@ struct BurstFigures: Encodable, Sendable {
     /// The bound for the p99 of served requests during the burst, with the standard `--queue-wait`.
     private static let servedBoundMilliseconds = 2_000.0
 
+    /// The share of the sustainable rate that the burst must leave.
+    private static let goodputPercentMin = 80
+    private static let refusalBoundMilliseconds = 50.0
+    /// The rise of the neighbour's p99 that a tenant above its quota may cause.
+    private static let neighbourRisePercentMax = 20.0
+
     var seconds: Int
 
     /// The best rate of clients that wait for their answers.
@@ -15,6 +21,8 @@ struct BurstFigures: Encodable, Sendable {
     /// The requests that the nodes have read and answered during the burst.
     var reachedRate = 0
     var goodputRate = 0
+    /// The share of the machine's processors that the sender of the burst has taken from the nodes.
+    var senderPercent = 0
     var servedP99Ms = 0.0
     var refusalP99Ms = 0.0
     /// Requests without an answer, or with another refusal than `overloaded` for the tenant.
@@ -37,7 +45,7 @@ struct BurstFigures: Encodable, Sendable {
     var memoryBudgetBytes: UInt64 = 0
     var longestPauseMs = 0
 
-    /// Judges the figures. Goodput and the latency of the neighbour do not count.
+    /// Judges the figures.
     ///
     /// - Parameter mayElect: whether a pause of the machine was long enough to cause an election.
     func report(mayElect: Bool) -> DrillReport {
@@ -67,8 +75,30 @@ struct BurstFigures: Encodable, Sendable {
         report.check(
             "The whole burst reaches the nodes", reachedRate >= Self.factor * sustainableRate,
             else: "too little load reached the nodes", isExcused: true)
+        checkPromises(in: &report)
         stateFacts(in: &report)
         return report
+    }
+
+    /// A miss that the sender's own work or a pause of the machine explains is inconclusive.
+    private func checkPromises(in report: inout DrillReport) {
+        let wanted = Self.goodputPercentMin * sustainableRate
+        report.check(
+            "Goodput stays at \(Self.goodputPercentMin) %", 100 * goodputRate >= wanted,
+            else: "the goodput fell below \(Self.goodputPercentMin) %",
+            isExcused: 100 * 100 * goodputRate >= wanted * (100 - senderPercent))
+        let pause = Double(longestPauseMs)
+        let late = refusalP99Ms - Self.refusalBoundMilliseconds
+        report.check(
+            "Refusals are quick", late < 0,
+            else: "refusals took \(Int(Self.refusalBoundMilliseconds)) ms or more",
+            isExcused: late < pause)
+        let rise =
+            neighbourP99OverQuotaMs - neighbourP99Ms * (1 + Self.neighbourRisePercentMax / 100)
+        report.check(
+            "The neighbour is not disturbed", rise <= 0,
+            else: "the neighbour's p99 rose by over \(Int(Self.neighbourRisePercentMax)) %",
+            isExcused: rise < pause)
     }
 
     private func stateFacts(in report: inout DrillReport) {
@@ -79,7 +109,10 @@ struct BurstFigures: Encodable, Sendable {
         report.state(
             "Burst",
             "\(seconds) s, offered \(offeredRate)/s, reached \(reachedRate)/s: \(times) times")
-        report.state("Goodput", "\(goodputRate)/s: \(goodput) % of the best")
+        report.state(
+            "Goodput",
+            "\(goodputRate)/s: \(goodput) % of the best; the sender took \(senderPercent) % of the machine"
+        )
         report.state("Latency, p99", "served \(servedP99Ms) ms, refused \(refusalP99Ms) ms")
         report.state("Quota", "\(quotaRate)/s; the tenant got \(tenantRate)/s")
         report.state(

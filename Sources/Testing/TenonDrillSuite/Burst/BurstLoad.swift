@@ -1,3 +1,4 @@
+import Glibc
 import TenonChecker
 import TenonClient
 import TenonCore
@@ -30,6 +31,8 @@ final class BurstLoad: @unchecked Sendable {
         var refusalDelays: [TimeSpan] = []
         /// Requests without an answer in time, or with a refusal other than `overloaded`.
         var failed = 0
+        /// The share of the machine's processors that the run has taken.
+        var senderPercent = 0
     }
 
     private enum Fate: Equatable {
@@ -93,13 +96,15 @@ final class BurstLoad: @unchecked Sendable {
         let end = start + span
         let connections = senders.map(\.connection)
         var tally = Answers()
+        let work = Self.threadMicroseconds
         while case let now = DrillClock.now, now < end || openCount > 0 && now < end + Self.timeout
         {
             let time = Timestamp(WallTime.now)
             while now < end, let due = nextDue(pace, start, sent: fates.count - first, now: now) {
                 if !add(due: due, issuedAt: time) { tally.failed += 1 }
             }
-            for place in senders.indices {
+            for place in senders.indices
+            where senders[place].frames.count + connections[place].unsentBytes > 0 {
                 try connections[place].send(senders[place].frames.bytes)
                 senders[place].frames.removeAll()
             }
@@ -110,7 +115,16 @@ final class BurstLoad: @unchecked Sendable {
         }
         tally.failed += exchange(&openCount, with: 0)
         for number in first..<fates.count where fates[number] == .open { fates[number] = .unknown }
+        let capacity = 1_000 * span.wholeMilliseconds * sysconf(Int32(_SC_NPROCESSORS_ONLN))
+        tally.senderPercent = 100 * (Self.threadMicroseconds - work) / max(1, capacity)
         return tally
+    }
+
+    /// The processor time of the calling thread.
+    private static var threadMicroseconds: Int {
+        var time = timespec()
+        unsafe clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+        return time.tv_sec * 1_000_000 + time.tv_nsec / 1_000
     }
 
     /// The time between two groups of requests at a fixed rate. A group shares its system calls.

@@ -17,7 +17,7 @@ struct ClientPods {
     /// The secret with the client's certificate. A renewal changes it, so each folder has its own.
     var secret: String { "\(workload.name)-\(workload.owner)" }
 
-    /// Returns the agent's StatefulSet. Its pod keeps its name, so a new pod continues at once.
+    /// Returns the agent's Deployment. A new pod takes over when the old one has missed three rounds.
     func objects(of backup: Deployment.Backup) -> [JSON] {
         var (location, variables) = (backup.location, backup.environment)
         let (volume, path): (JSON, String)
@@ -41,22 +41,24 @@ struct ClientPods {
             "volumeMounts": [certificatesMount, ["name": "store", "mountPath": .string(path)]],
         ]
         let pod: JSON = ["volumes": [certificatesVolume, volume.adding(["name": "store"])]]
+        // Often, only one machine at a time can mount a claim.
+        let strategy: JSON = ["type": "Recreate"]
         return [
-            workload.statefulSet(
-                replicas: 1, service: workload.name, container: container, pod: pod)
+            workload.deployment(replicas: 1, container: container, pod: pod, strategy: strategy)
         ]
     }
 
     func objects(of gateway: Deployment.Gateway) -> [JSON] {
         let (port, monitorPort) = (Deployment.Gateway.port, Deployment.Gateway.monitorPort)
-        let address = workload.kubernetes.address(of: Kubernetes.gatewayPeers, pod: "$(POD)")
+        let address = workload.kubernetes.address(of: Kubernetes.gateway)
         let container: JSON = [
             "command": ["tenon-gateway", "serve"],
             "args": .strings([
                 "--keyspace=\(gateway.keyspace)", "--listen=0.0.0.0:\(port)",
-                "--advertise=\(address):\(port)", "--monitor=0.0.0.0:\(monitorPort)",
+                "--advertise=[$(POD_IP)]:\(port)", "--advertise-clients=\(address):\(port)",
+                "--monitor=0.0.0.0:\(monitorPort)",
             ]),
-            "env": .array([Workload.podVariable] + clientVariables),
+            "env": .array([Workload.addressVariable] + clientVariables),
             "resources": Workload.resources(cpu: "500m", memoryBytes: Self.gatewayMemoryBytes),
             // The service stops sending new connections before the gateway hands over.
             "lifecycle": ["preStop": ["sleep": ["seconds": 5]]],
@@ -76,9 +78,9 @@ struct ClientPods {
                 named: Kubernetes.gatewayPeers, isHeadless: true,
                 ports: ["etcd": port, "monitor": monitorPort]),
             workload.disruptionBudget,
-            workload.statefulSet(
-                replicas: gateway.hosts.count, service: Kubernetes.gatewayPeers,
-                container: container.adding(probes), pod: pod),
+            workload.deployment(
+                replicas: gateway.hosts.count, container: container.adding(probes), pod: pod,
+                strategy: ["rollingUpdate": ["maxUnavailable": 0, "maxSurge": 1]]),
         ]
     }
 

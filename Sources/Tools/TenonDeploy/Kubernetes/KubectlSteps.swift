@@ -7,17 +7,21 @@ package struct KubectlSteps {
     private let deployment: Deployment
     private let folder: DeploymentFolder
     private let kubectl: String
+    /// The command that restarts the outdated pods of nodes.
+    private let restart: String
 
     /// Returns nil for a cluster on hosts.
     package init?(_ deployment: Deployment, in folder: DeploymentFolder) {
         guard let namespace = deployment.kubernetes?.namespace else { return nil }
         (self.deployment, self.folder, kubectl) = (deployment, folder, "kubectl -n " + namespace)
+        restart = "/usr/share/tenon/kubernetes/restart " + namespace
     }
 
     /// The steps after `tenon deploy render`.
     package var afterRendering: [String] {
         let forward = "\(kubectl) port-forward service/\(Kubernetes.nodes) \(deployment.port) &"
-        return [apply, forward, "tenon deploy apply " + quoted(folder.path)]
+        return [apply] + (folder.clusterID.exists ? [restart] : [])
+            + [forward, "tenon deploy apply " + quoted(folder.path)]
     }
 
     /// The advice if the manifests are unchanged. An earlier run may have changed them unseen.

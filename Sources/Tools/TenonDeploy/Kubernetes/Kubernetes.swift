@@ -15,11 +15,11 @@ struct Kubernetes: Sendable {
         var text: String { "\(city)/\(zone)" }
     }
 
-    /// The names of the StatefulSets. A pod has this name and its ordinal.
+    /// The names of the workloads. The pod of a node has this name and its ordinal.
     static let nodes: String = "tenon"
     static let backup: String = "tenon-backup"
     static let gateway: String = "tenon-gateway"
-    /// The service that gives each gateway a name of its own.
+    /// The service with the address of each gateway, for Prometheus.
     static let gatewayPeers: String = "tenon-gateways"
     /// The mount point of a node's volume. Its top folder can contain files such as `lost+found`.
     static let volume: String = "/var/lib/tenon"

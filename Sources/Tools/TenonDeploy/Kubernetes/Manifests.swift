@@ -79,7 +79,7 @@ struct Manifests {
             items.append(secret(pods.secret, of: pods.workload, try files(of: Principal.gateway)))
             items += pods.objects(of: gateway)
         }
-        let jobs = HostFiles(deployment, history, folder).jobs(certificates: Self.prometheusFolder)
+        let jobs = MonitorFiles(of: deployment).jobs(certificates: Self.prometheusFolder)
         let files = try files(of: Principal.prometheus) + [("jobs.yml", Bytes(jobs.fileText))]
         return items + [secret(Self.prometheus, of: workload(Kubernetes.nodes), files)]
     }

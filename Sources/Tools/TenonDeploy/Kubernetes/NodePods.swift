@@ -36,7 +36,7 @@ struct NodePods {
             workload.service(isHeadless: true, ports: ["tenon": port, "https": httpPort]),
             workload.disruptionBudget,
             workload.statefulSet(
-                replicas: count, service: workload.name, container: container, pod: pod,
+                replicas: count, container: container, pod: pod,
                 set: ["volumeClaimTemplates": [claim]]),
         ]
     }

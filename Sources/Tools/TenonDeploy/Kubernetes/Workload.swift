@@ -1,16 +1,17 @@
 import TenonText
 
-/// A StatefulSet with one unprivileged container, and the objects that select its pods.
+/// Pods with one unprivileged container, and the objects that select them.
 struct Workload {
     private static let region: String = "topology.kubernetes.io/region"
     private static let zone: String = "topology.kubernetes.io/zone"
     /// The user and the group of the image.
     private static let user: Int = 65_532
-    /// The time for which DNS may give the former address of a pod. No further pod restarts before.
-    private static let nameCacheSeconds: Int = 30
+    /// The silence of a machine after which a pod without data leaves it.
+    private static let lostMachineSeconds: Int = 30
 
-    /// The variables with a pod's own name and labels. A later value can use `$(POD)`.
+    /// The variables with a pod's own name, address and labels. A later value can use `$(POD)`.
     static let podVariable: JSON = variable("POD", from: "metadata.name")
+    static let addressVariable: JSON = variable("POD_IP", from: "status.podIP")
     static let placeVariables: [JSON] = [
         variable("REGION", from: "metadata.labels['\(region)']"),
         variable("ZONE", from: "metadata.labels['\(zone)']"),
@@ -52,19 +53,43 @@ struct Workload {
             "v1", "Service", named: own, ["spec": isHeadless ? spec.adding(headless) : spec])
     }
 
+    /// Lets one ready pod end at a time. A pod that does not serve may always end.
     var disruptionBudget: JSON {
-        object(
-            "policy/v1", "PodDisruptionBudget",
-            ["spec": ["maxUnavailable": 1, "selector": ["matchLabels": label]]])
+        let spec: JSON = [
+            "maxUnavailable": 1, "unhealthyPodEvictionPolicy": "AlwaysAllow",
+            "selector": ["matchLabels": label],
+        ]
+        return object("policy/v1", "PodDisruptionBudget", ["spec": spec])
     }
 
-    /// Returns the StatefulSet. Its pods start together, and restart one after the other.
+    /// Returns a StatefulSet. Its pods start together, and only `deploy/kubernetes/restart` restarts them.
     ///
     /// - Parameters:
     ///   - container, pod, set: further fields of the container, the pod's spec and the set's spec.
-    func statefulSet(
-        replicas: Int, service: String, container: JSON, pod: JSON, set: JSON = [:]
-    ) -> JSON {
+    func statefulSet(replicas: Int, container: JSON, pod: JSON, set: JSON) -> JSON {
+        let spec: JSON = [
+            "serviceName": .string(name), "podManagementPolicy": "Parallel",
+            // Kubernetes has given an earlier set a default, which must not stay.
+            "updateStrategy": ["type": "OnDelete", "rollingUpdate": .null],
+        ]
+        let all = pods(replicas, container: container, pod: pod).adding(spec).adding(set)
+        return object("apps/v1", "StatefulSet", ["spec": all])
+    }
+
+    /// Returns a Deployment. Unlike a StatefulSet, it replaces a pod whose machine is silent.
+    func deployment(replicas: Int, container: JSON, pod: JSON, strategy: JSON) -> JSON {
+        let tolerations = ["unreachable", "not-ready"].map { state -> JSON in
+            [
+                "key": .string("node.kubernetes.io/" + state), "operator": "Exists",
+                "effect": "NoExecute", "tolerationSeconds": .integer(Self.lostMachineSeconds),
+            ]
+        }
+        let all = pods(
+            replicas, container: container, pod: pod.adding(["tolerations": .array(tolerations)]))
+        return object("apps/v1", "Deployment", ["spec": all.adding(["strategy": strategy])])
+    }
+
+    private func pods(_ replicas: Int, container: JSON, pod: JSON) -> JSON {
         let labels = label.adding(["app.kubernetes.io/instance": .string(owner)])
         let standardContainer: JSON = [
             "name": .string(name), "image": .string(kubernetes.image),
@@ -83,13 +108,10 @@ struct Workload {
             "enableServiceLinks": false, "terminationGracePeriodSeconds": 40,
             "securityContext": security, "containers": [standardContainer.adding(container)],
         ]
-        let spec: JSON = [
-            "serviceName": .string(service), "replicas": .integer(replicas),
-            "podManagementPolicy": "Parallel", "minReadySeconds": .integer(Self.nameCacheSeconds),
-            "selector": ["matchLabels": labels],
+        return [
+            "replicas": .integer(replicas), "selector": ["matchLabels": labels],
             "template": ["metadata": ["labels": labels], "spec": standardPod.adding(pod)],
         ]
-        return object("apps/v1", "StatefulSet", ["spec": spec.adding(set)])
     }
 
     // MARK: Parts of a pod

@@ -66,8 +66,8 @@ extension Deployment {
                 "the backups at \(first.location) and \(second.location) overlap: give each "
                     + "cluster its own \"to\"")
         }
-        try standby.checkFollower(on: second.host, reading: first, delay: standby.delay)
-        try checkFollower(on: first.host, reading: second, delay: standby.delay)
+        try standby.checkFollower(on: second.hosts[0], reading: first, delay: standby.delay)
+        try checkFollower(on: first.hosts[0], reading: second, delay: standby.delay)
     }
 
     private func checkFollower(on host: String, reading backup: Backup, delay: String?)
@@ -80,7 +80,7 @@ extension Deployment {
                 : ("in a folder", "use s3://BUCKET/PATH, or mount the folder at the same path")
             throw JSONError(
                 "the follower on \(host) must read the backup \(backup.location), which is \(place) "
-                    + "of \(backup.host): \(remedy) on both hosts, and add \"shared\": true to this "
+                    + "of \(backup.hosts[0]): \(remedy) on all these hosts, and add \"shared\": true to this "
                     + "\"backup\"")
         }
         for node in nodes

@@ -62,7 +62,7 @@ extension DeploymentReader {
         try takePlacements(section, of: first.keyspaces)
         try takeBackup(section)
         deployment.monitor.alertmanagers = first.monitor.alertmanagers
-        if first.monitor.host != nil || section.fields["monitor"] != nil {
+        if !first.monitor.hosts.isEmpty || section.fields["monitor"] != nil {
             try takeMonitor(section)
         }
         deployment.delay = try section.time("delay", like: "1h", from: "0s", to: "36500d")?.text

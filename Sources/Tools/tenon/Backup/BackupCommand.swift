@@ -176,6 +176,7 @@ extension BackupCommand {
         var withoutCluster = false
         @Flag(help: "Only count the rounds.") var dryRun = false
         @OptionGroup var connection: ConnectionOptions
+        @OptionGroup var output: Output
 
         /// Returns the directory of the named cluster, if this client sees all its safeguards.
         private func presentDirectory() async -> Directory? {
@@ -209,7 +210,9 @@ extension BackupCommand {
                 }
                 if !dryRun, count > 0 { try await catalog.remove(rounds: count, from: target) }
                 let rounds = BackupCommand.text(ofRounds: all)
-                print("\(dryRun ? "would remove" : "removed") \(count) of \(rounds)")
+                let answer: JSONFields = ["dryRun": dryRun, "removed": count, "rounds": all]
+                try output.show(
+                    answer, text: "\(dryRun ? "would remove" : "removed") \(count) of \(rounds)")
             }
         }
     }
@@ -225,6 +228,7 @@ extension BackupCommand {
             example: "tenon backup end main")
 
         @OptionGroup var connection: ConnectionOptions
+        @OptionGroup var change: ChangeOptions
         @Argument(help: "The name of the backup.") var name: String
 
         func run(with client: TenonClient) async throws {
@@ -234,8 +238,8 @@ extension BackupCommand {
                     "the cluster has no backup \(name); it has: \(names.joined(separator: ", "))"
                 )
             }
-            try await client.direct(.backup(.end(name)))
-            print("the backup \(name) has ended")
+            try await change.commit(.backup(.end(name)), client, to: "end the backup \(name)")
+            try change.conclude("the backup \(name) has ended")
         }
     }
 }

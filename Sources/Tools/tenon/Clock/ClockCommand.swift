@@ -53,9 +53,15 @@ struct ClockAccept: AsyncParsableCommand {
         example: "tenon clock show; tenon clock accept")
 
     @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var change: ChangeOptions
 
     func run() async throws {
         try await connection.withClient(defaultTimeout: .seconds(3)) { client in
+            if change.dryRun {
+                try await client.rehearse(request: .acceptClock)
+                let clocks = try await StatusReport(asking: client).clockTable
+                try change.stop(before: "accept the time of the nodes' clocks", notes: [clocks])
+            }
             let directory = try await client.describe()
             var told = 0
             for node in directory.nodes {
@@ -71,9 +77,10 @@ struct ClockAccept: AsyncParsableCommand {
                     "no node has accepted: start the nodes, or correct --endpoints")
             }
             let clocks = try await runningClocks(client)
-            print("accepted on \(told) of \(directory.nodes.count) nodes")
+            try change.conclude("accepted on \(told) of \(directory.nodes.count) nodes")
             if let ahead = clocks.first(where: { $0.aheadMilliseconds > 0 }) {
-                print("the cluster time runs \(ahead.aheadMilliseconds) ms ahead of the clocks")
+                change.output.say(
+                    "the cluster time runs \(ahead.aheadMilliseconds) ms ahead of the clocks")
             }
         }
     }
@@ -89,7 +96,7 @@ struct ClockAccept: AsyncParsableCommand {
             let clocks = report.nodes.compactMap(\.status?.clock)
             if !clocks.isEmpty, clocks.allSatisfy(\.isRunning) { return clocks }
             guard ContinuousClock.now < deadline else {
-                print(report.clockTable)
+                change.output.say(report.clockTable)
                 throw Exit.negative.reporting(
                     "the time does not run on all nodes: start the missing nodes, and finish an "
                         + "upgrade that is under way")

@@ -29,7 +29,8 @@ struct DeployCommand: AsyncParsableCommand {
             discussion: """
                 The command states the losses that each keyspace will survive. It needs no \
                 cluster. Repeat it after each change of the file, and to renew the certificates \
-                of clients in their last 90 days. It never replaces a CA or a master key.
+                of clients in their last 90 days. It never replaces a CA or a master key, unless \
+                the playbook adopt.yml has found others on the hosts.
 
                 The folder contains the CA and the master keys: keep it secret, and keep a copy.
 
@@ -53,7 +54,7 @@ struct DeployCommand: AsyncParsableCommand {
                 var answer: JSONFields = [
                     "survival": survival, "warnings": deployment.warnings,
                     "recoveryPoints": survival.recoveryPoints, "changed": rendering.changes,
-                    "dryRun": dryRun,
+                    "adoption": rendering.adoption, "dryRun": dryRun,
                 ]
                 var text = Self.text(of: deployment, survival)
                 if let standby = deployment.partner {
@@ -64,6 +65,7 @@ struct DeployCommand: AsyncParsableCommand {
                 }
                 try output.show(answer, text: text)
                 for warning in deployment.warnings { output.say("warning: \(warning)") }
+                for step in rendering.adoption { output.say("adoption: \(step)") }
                 output.say(summary(of: rendering.changes))
                 guard !dryRun, !rendering.changes.isEmpty else { return }
                 let steps = KubectlSteps(deployment, in: DeploymentFolder(out))?.afterRendering

@@ -62,6 +62,8 @@ struct KeyCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await change.connection.withClient { client in
+                // This request names the role that the command needs.
+                _ = try await client.accessReport()
                 let (report, late) = try await client.checkMasterKeys()
                 let cipher = chosen ?? report.plan?.cipher ?? .aes256GCM
                 let down = report.nodes.filter { $0.status == nil && !allowDown }.map {
@@ -72,6 +74,7 @@ struct KeyCommand: AsyncParsableCommand {
                     throw InputError("nothing was changed: " + obstacles.joined(separator: "; "))
                 }
                 guard !change.dryRun else {
+                    try await client.rehearseIfKnown(.key(.enable(cipher)))
                     return try change.showIntention(
                         "encrypt the files of \(report.nodes.count) nodes with \(cipher.name)",
                         warnings: change.warnOfSilence(among: report.nodes))
@@ -105,6 +108,7 @@ struct KeyCommand: AsyncParsableCommand {
                 let directory = try await client.encryptedDirectory()
                 if let keyspace { _ = try directory.requireKeyspace(named: keyspace) }
                 guard !change.dryRun else {
+                    try await client.rehearseIfKnown(.key(.rotate(keyspace: keyspace)))
                     return try change.showIntention(
                         "rewrite \(keyspace.map { "the tables of \($0)" } ?? "all files") with "
                             + "new keys on \(directory.nodes.count) nodes",
@@ -144,6 +148,7 @@ struct KeyCommand: AsyncParsableCommand {
             try await change.connection.withClient { client in
                 let plan = try await client.encryptedDirectory().requireEncryption()
                 guard !change.dryRun else {
+                    try await client.rehearseIfKnown(.key(.rewrap))
                     let (report, late) = try await client.checkMasterKeys()
                     let obstacles =
                         report.obstacles(to: plan.cipher) + late.map(KeyCommand.lateness)
@@ -185,19 +190,21 @@ struct KeyCommand: AsyncParsableCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @Option(help: .file("The new file.")) var out: String
-        @Flag(help: "Show what the command would do, and change nothing.") var dryRun = false
+        @OptionGroup var change: ChangeOptions
 
         func run(with client: TenonClient) async throws {
             let file = try PrivateFile(new: out)
             let directory = try await client.encryptedDirectory()
-            guard !dryRun else {
-                print("would write the keys of all backups to \(Console.field(out))")
-                return try await connection.rehearse(GuardedAction(.exportKey), client)
+            if change.dryRun {
+                try await change.stop(
+                    before: "write the keys of all backups to \(out)", by: .key(.export),
+                    as: GuardedAction(.exportKey), connection, client)
             }
             try await client.direct(.key(.export))
             let count = try await save(to: file, directory, client)
             let path = Console.field(out)
-            print("\(count) keys are in \(path): keep it secret, and apart from the backups")
+            try change.conclude(
+                "\(count) keys are in \(path): keep it secret, and apart from the backups")
             guard directory.epoch > .first else { return }
             Console.note(
                 "note: keep the exports from before the recovery, because the cluster may have "

@@ -74,14 +74,14 @@ extension KeyspaceCommand {
             let warnings = await change.warnOfSilence(client)
             let intention =
                 "delete keyspace \(name) (number \(id)), and destroy the keys of its files and backups"
-            guard change.output.isJSON else {
-                try change.showIntention(intention)
-                return try await change.connection.rehearse(action, client)
-            }
             let verdict = try await change.connection.verdict(on: action, client)
+            if verdict.isAllowed {
+                try await client.rehearseIfKnown(.key(.destroy(keyspace: name, id)))
+            }
             try change.showIntention(
                 intention, warnings: warnings,
                 adding: ["allowed": verdict.isAllowed, "reason": verdict.text])
+            change.output.say(verdict.text)
             guard verdict.isAllowed else { throw Exit.negative }
         }
 

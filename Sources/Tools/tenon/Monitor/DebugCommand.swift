@@ -69,7 +69,7 @@ extension DebugCommand {
         {
             func lines(_ objects: [JSON]) -> [UInt8] { objects.flatMap { $0.bytes + [0x0A] } }
             let events = try await client.events(of: node.id)
-            let slow = try await client.slowOperations(of: node.id)
+            let slow = try await client.slowOperations(of: node.id, in: client.describe())
             return [
                 ("metrics.txt", try await client.metrics(of: node.id).array),
                 ("events.ndjson", lines(events.map { $0.json(on: node.name) })),

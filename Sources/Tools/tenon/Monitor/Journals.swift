@@ -87,15 +87,17 @@ struct Slow: AsyncParsableCommand {
 
     func run() async throws {
         try await options.connection.withClient { client in
+            let directory = try await client.describe()
             let operations = try await options.newest(of: client, by: \SlowOperation.time) {
-                node throws(TenonError) in try await client.slowOperations(of: node.id)
+                node throws(TenonError) in
+                try await client.slowOperations(of: node.id, in: directory)
             }
             for (node, operation) in operations {
                 options.output.show(json: operation.json(on: node), text: nil)
             }
             let header =
                 ["time", "node", "op", "keyspace", "tablet", "key", "total"]
-                + SlowOperation.Phases.all.map(\.name) + ["result"]
+                + SlowOperation.Phases.all.map(\.name) + ["result", "principal", "from"]
             let table = TextTable(header: header, rows: operations.map(Slow.row))
             options.output.say(operations.isEmpty ? "no operation was slow" : table.description)
         }
@@ -111,5 +113,6 @@ struct Slow: AsyncParsableCommand {
         ]
         return start + spans.map { "\($0.wholeMilliseconds)" }
             + [operation.refusal.map { "\($0)" } ?? "served"]
+            + [operation.client.principal, operation.client.address].map { $0.isEmpty ? "-" : $0 }
     }
 }

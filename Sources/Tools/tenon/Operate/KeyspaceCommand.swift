@@ -46,11 +46,14 @@ extension KeyspaceCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var options: PolicyOptions
+        @OptionGroup var change: ChangeOptions
         @Argument(help: "The name: letters, digits, - and _.")
         var name: String
 
         func run(with client: TenonClient) async throws {
-            let version = try await client.commit(.createKeyspace(name: name, options.settings))
+            let version = try await change.commit(
+                .createKeyspace(name: name, options.settings), client,
+                to: "create the keyspace \(name)")
             let served = try await WaitOptions.short.wait(
                 "keyspace \(name) has no leader", client, after: version
             ) { directory in
@@ -64,7 +67,7 @@ extension KeyspaceCommand {
             // The next command may ask another node.
             if let served { await client.awaitDirectory(served.version, on: served.nodes) }
             for warning in served?.drainWarnings ?? [] { Console.note("warning: \(warning)") }
-            print("keyspace \(name) is ready")
+            try change.conclude("keyspace \(name) is ready")
         }
     }
 
@@ -104,6 +107,7 @@ extension KeyspaceCommand {
                     + "Meanwhile, the loss of one site can lose acknowledged writes."))
         var force = false
         @OptionGroup var wait: WaitOptions
+        @OptionGroup var change: ChangeOptions
         @Argument(help: "The name of the keyspace.")
         var name: String
 
@@ -133,13 +137,18 @@ extension KeyspaceCommand {
 
         func run(with client: TenonClient) async throws {
             let order = DirectoryOrder.alterKeyspace(name: name, force ? .lift : settings)
-            let version = try await client.commit(order)
-            print("the policy is changed; `tenon explain \(name)` shows the progress")
-            guard let rule = settings.acknowledgement else { return }
+            let effect =
+                force
+                ? "let one site acknowledge the writes of \(name)" : "change the policy of \(name)"
+            let version = try await change.commit(order, client, to: effect)
+            let result = "the policy is changed; `tenon explain \(name)` shows the progress"
+            guard let rule = settings.acknowledgement else { return try change.conclude(result) }
+            change.output.say(result)
             // A plain majority needs no copying, so only a lost site delays it for long.
             let isQuick = rule == .majority && wait.wait == nil && !wait.noWait
-            try await RuleChange(name: name, rule: force ? nil : rule)
+            let lines = try await RuleChange(name: name, rule: force ? nil : rule)
                 .confirm(with: client, after: version, isQuick ? .short : wait)
+            try change.conclude(lines.joined(separator: "\n"), isComplete: !lines.isEmpty)
         }
     }
 
@@ -195,24 +204,26 @@ extension KeyspaceCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
+        @OptionGroup var change: ChangeOptions
         @Flag(help: "Confirm that all data of the keyspace is deleted.")
         var yes = false
-        @Flag(help: "Print the effect, and change nothing.")
-        var dryRun = false
         @Argument(help: "The name of the keyspace.")
         var name: String
 
         func validate() throws {
-            try require(yes || dryRun, "This deletes all data of \(name). Add --yes to confirm.")
+            try require(
+                yes || change.dryRun, "This deletes all data of \(name). Add --yes to confirm.")
         }
 
         func run(with client: TenonClient) async throws {
-            guard !dryRun else {
+            if change.dryRun {
                 let directory = try await client.describe()
                 let id = try directory.requireKeyspace(named: name).id
                 let tablets = directory.tablets.count { $0.keyspace == id }
-                print("this deletes all data of \(name) for good (tablets: \(tablets))")
-                return try await connection.rehearse(GuardedAction(.drop, name), client)
+                try await change.stop(
+                    before: "delete all data of \(name) for good (tablets: \(tablets))",
+                    by: .dropKeyspace(name: name), as: GuardedAction(.drop, name), connection,
+                    client)
             }
             try await drop(client)
         }
@@ -230,9 +241,8 @@ extension KeyspaceCommand {
                 return absent.isEmpty ? nil : absent.map(\.name).joined(separator: ", ")
             }
             var backups = BackupWait()
-            try await wait.wait(
-                "keyspace \(name) still exists", success: "keyspace \(name) is deleted", client,
-                after: version
+            let dropped = try await wait.wait(
+                "keyspace \(name) still exists", client, after: version
             ) { directory in
                 guard let own = directory.keyspace(named: name), own.isDropped else { return nil }
                 try await backups.review(own, in: directory, client)
@@ -243,7 +253,9 @@ extension KeyspaceCommand {
                 return "\(left) tablets still have to be deleted\(cause)\(absent ?? "")"
             }
             // Even with --no-wait, all nodes that answer refuse clients after this (Rule D2).
-            guard let absent = await absentNodes(in: before) else { return }
+            let absent = await absentNodes(in: before)
+            try change.conclude("keyspace \(name) is deleted", isComplete: dropped != nil)
+            guard let absent else { return }
             Console.note("note: no answer from \(absent); a node deletes its copy when it returns")
         }
     }

@@ -30,14 +30,18 @@ extension KeyspaceCommand {
         @OptionGroup var connection: ConnectionOptions
         @Option(help: .time("How long to wait for the end (default: 1h)."))
         var wait: TimeOption?
-        @OptionGroup var output: Output
+        @OptionGroup var change: ChangeOptions
         @Argument(help: "The name of the keyspace.")
         var name: String
 
         func run(with client: TenonClient) async throws {
-            let directory = try await client.describe()
-            let result = try await compact(directory.requireKeyspace(named: name), client)
-            try output.show(result, text: result.text)
+            let keyspace = try await client.describe().requireKeyspace(named: name)
+            if change.dryRun {
+                try await client.rehearse(request: .compact(keyspace.id))
+                try change.stop(before: "read all tables of \(name), and remove their garbage")
+            }
+            let result = try await compact(keyspace, client)
+            try change.output.show(result, text: result.text)
             if !result.isOver {
                 Console.error("the wait is over, with \(result.progress). The nodes continue.")
             }

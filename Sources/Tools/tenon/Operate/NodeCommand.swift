@@ -54,6 +54,7 @@ extension NodeCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
+        @OptionGroup var change: ChangeOptions
         @Flag(help: "Only move the leaderships, even if the node must not stop.")
         var force = false
         @Argument(help: "The node's name.")
@@ -61,13 +62,14 @@ extension NodeCommand {
 
         func run(with client: TenonClient) async throws {
             // Without the wait, the command does not say that the node may stop.
-            let version = try await client.commit(.drain(node: node), force: force || wait.noWait)
+            let version = try await change.commit(
+                .drain(node: node), force: force || wait.noWait, client,
+                to: "move all leaderships off \(node)")
             for warning in (try? await client.describeAtLeader())?.drainWarnings ?? [] {
                 Console.note("warning: \(warning)")
             }
-            try await wait.wait(
-                "\(node) must not stop yet", success: "\(node) leads no tablet", client,
-                after: version, needsLeaders: true
+            let drained = try await wait.wait(
+                "\(node) must not stop yet", client, after: version, needsLeaders: true
             ) { directory in
                 guard let own = directory.node(named: node) else { return nil }
                 let led = directory.tablets.count { $0.leader == own.id }
@@ -82,22 +84,24 @@ extension NodeCommand {
                     toStopping: own.id,
                     beside: directory.nodes.filter { $0.state == .draining }.map(\.id))
             }
+            try change.conclude("\(node) leads no tablet", isComplete: drained != nil)
         }
     }
 
-    struct Undrain: AsyncParsableCommand {
+    struct Undrain: ClientCommand {
         static let configuration = CommandConfiguration(
             commandName: "undrain",
             abstract: "Let a drained node lead again, or stop an unfinished removal.",
             example: "tenon node undrain n2")
 
         @OptionGroup var connection: ConnectionOptions
+        @OptionGroup var change: ChangeOptions
         @Argument(help: "The node's name.")
         var node: String
 
-        func run() async throws {
-            try await connection.withClient { try await $0.direct(.undrain(node: node)) }
-            print("\(node) may lead tablets again")
+        func run(with client: TenonClient) async throws {
+            try await change.commit(.undrain(node: node), client, to: "let \(node) lead again")
+            try change.conclude("\(node) may lead tablets again")
         }
     }
 
@@ -121,7 +125,7 @@ extension NodeCommand {
         func run(with client: TenonClient) async throws {
             var (check, wait) = (CatchUpCheck(), WaitOptions.short)
             wait.wait = self.wait
-            try await wait.wait("\(node) is not ready", success: "\(node) is ready", client) {
+            try await wait.wait("\(node) is not ready", client) {
                 guard let id = $0.node(named: node)?.id else {
                     throw InputError("there is no node \(node): see `tenon node list`")
                 }
@@ -132,6 +136,7 @@ extension NodeCommand {
                     return "the node does not answer"
                 }
             }
+            print("\(node) is ready")
         }
     }
 
@@ -150,12 +155,13 @@ extension NodeCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
+        @OptionGroup var change: ChangeOptions
         @Flag(help: NodeCommand.forceHelp) var force = false
         @Argument(help: "The node's name.")
         var node: String
 
         func run(with client: TenonClient) async throws {
-            try await NodeCommand.remove(node, replacement: nil, force: force, client, wait)
+            try await NodeCommand.remove(node, replacement: nil, force: force, client, wait, change)
         }
     }
 
@@ -171,6 +177,7 @@ extension NodeCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
+        @OptionGroup var change: ChangeOptions
         @Flag(help: NodeCommand.forceHelp) var force = false
         @Argument(help: "The node to remove.")
         var node: String
@@ -178,7 +185,8 @@ extension NodeCommand {
         var replacement: String
 
         func run(with client: TenonClient) async throws {
-            try await NodeCommand.remove(node, replacement: replacement, force: force, client, wait)
+            try await NodeCommand.remove(
+                node, replacement: replacement, force: force, client, wait, change)
         }
     }
 
@@ -191,14 +199,15 @@ extension NodeCommand {
 
     private static func remove(
         _ node: String, replacement: String?, force: Bool, _ client: TenonClient,
-        _ wait: WaitOptions
+        _ wait: WaitOptions, _ change: ChangeOptions
     ) async throws {
-        let version = try await client.commit(
-            .remove(node: node, replacement: replacement), force: force)
-        try await wait.wait(
-            "\(node) is still a member", success: "\(node) is removed from the cluster", client,
-            after: version
-        ) { rest(of: node, in: $0) }
+        let version = try await change.commit(
+            .remove(node: node, replacement: replacement), force: force, client,
+            to: "move the replicas of \(node) to \(replacement ?? "other nodes"), and remove it")
+        let removed = try await wait.wait("\(node) is still a member", client, after: version) {
+            rest(of: node, in: $0)
+        }
+        try change.conclude("\(node) is removed from the cluster", isComplete: removed != nil)
     }
 
     /// Returns the work that a removal still waits for; nil if the node is no longer a member.

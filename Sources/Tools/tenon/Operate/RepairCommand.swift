@@ -22,43 +22,42 @@ struct RepairCommand: AsyncParsableCommand {
             """,
         subcommands: [Show.self, On.self, Off.self, Pause.self, Resume.self])
 
-    /// The options and the work that all subcommands share.
+    /// The options and the work of the subcommands that change the settings.
     struct Options: ParsableArguments {
         @OptionGroup var connection: ConnectionOptions
-        @OptionGroup var output: Output
+        @OptionGroup var change: ChangeOptions
 
-        /// Sends the order for the present settings, if any, and prints the state afterwards.
-        func run(_ makeOrder: ((RepairRecord) -> RepairOrder)?) async throws {
+        /// Sends the order for the present settings, and prints the settings afterwards.
+        func run(to effect: String, _ makeOrder: (RepairRecord) -> RepairOrder) async throws {
             try await connection.withClient { client in
-                var directory =
-                    makeOrder == nil
-                    ? try await client.describe() : try await client.describeAtLeader()
-                let order = makeOrder?(directory.repair)
-                if let order {
-                    let version = try await client.direct(.repair(order))
-                    try await WaitOptions.short.wait("the change is not visible", client) { _ in
-                        directory = try await client.describeAtLeader()
-                        return directory.version >= version ? nil : "the leader still reads it"
-                    }
-                } else {
-                    // This fails without a duty. Such a client would see only the defaults.
-                    _ = try await StatusReport(asking: client)
+                var directory = try await client.describeAtLeader()
+                let order = DirectoryOrder.repair(makeOrder(directory.repair))
+                let version = try await change.commit(order, client, to: effect)
+                try await WaitOptions.short.wait("the change is not visible", client) { _ in
+                    directory = try await client.describeAtLeader()
+                    return directory.version >= version ? nil : "the leader still reads it"
                 }
                 let report = RepairReport(directory)
-                let lines = [report.settings] + (order == nil ? report.progress : [])
-                output.show(json: report.json, text: lines.joined(separator: "\n"))
+                change.output.show(json: report.json, text: report.settings)
             }
         }
     }
 
-    struct Show: AsyncParsableCommand {
+    struct Show: ClientCommand {
         static let configuration = CommandConfiguration(
             commandName: "status", abstract: "Show the settings, and the progress for each node.",
             example: "tenon repair status --json")
 
-        @OptionGroup var options: Options
+        @OptionGroup var connection: ConnectionOptions
+        @OptionGroup var output: Output
 
-        func run() async throws { try await options.run(nil) }
+        func run(with client: TenonClient) async throws {
+            let report = RepairReport(try await client.describe())
+            // This fails without a duty. Such a client would see only the defaults.
+            _ = try await StatusReport(asking: client)
+            let lines = [report.settings] + report.progress
+            output.show(json: report.json, text: lines.joined(separator: "\n"))
+        }
     }
 
     struct On: AsyncParsableCommand {
@@ -81,7 +80,7 @@ struct RepairCommand: AsyncParsableCommand {
         }
 
         func run() async throws {
-            try await options.run {
+            try await options.run(to: "turn repair on") {
                 .delay(after?.span ?? ($0.delay > .zero ? $0.delay : RepairRecord().delay))
             }
         }
@@ -95,7 +94,9 @@ struct RepairCommand: AsyncParsableCommand {
 
         @OptionGroup var options: Options
 
-        func run() async throws { try await options.run { _ in .delay(.zero) } }
+        func run() async throws {
+            try await options.run(to: "turn repair off") { _ in .delay(.zero) }
+        }
     }
 
     struct Pause: AsyncParsableCommand {
@@ -113,7 +114,11 @@ struct RepairCommand: AsyncParsableCommand {
             try require(length.span > .zero, "--for: give a time above 0.")
         }
 
-        func run() async throws { try await options.run { _ in .pause(length.span) } }
+        func run() async throws {
+            try await options.run(to: "pause repair for \(length.span.text)") { _ in
+                .pause(length.span)
+            }
+        }
     }
 
     struct Resume: AsyncParsableCommand {
@@ -123,6 +128,8 @@ struct RepairCommand: AsyncParsableCommand {
 
         @OptionGroup var options: Options
 
-        func run() async throws { try await options.run { _ in .pause(.zero) } }
+        func run() async throws {
+            try await options.run(to: "end the pause of repair") { _ in .pause(.zero) }
+        }
     }
 }

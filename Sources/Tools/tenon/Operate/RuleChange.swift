@@ -9,9 +9,10 @@ struct RuleChange {
     /// The rule of the order; nil for a lift (Rule C13).
     let rule: AcknowledgementRule?
 
+    /// - Returns: the lines of the result; none with `--no-wait`.
     /// - Throws: ``Exit/negative`` if a tablet still has its old rule after the wait.
     func confirm(with client: TenonClient, after order: Timestamp, _ wait: WaitOptions)
-        async throws
+        async throws -> [String]
     {
         let failure = rule.map { "--ack \($0.name) is not in force" } ?? "the rule is not lifted"
         var lines: [String] = []
@@ -26,7 +27,7 @@ struct RuleChange {
             }
             return "tablet \(first.id) and \(waiting.count - 1) more have the old rule; \(advice)"
         }
-        for line in lines { print(line) }
+        return lines
     }
 
     private var advice: String {

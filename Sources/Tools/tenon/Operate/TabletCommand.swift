@@ -75,6 +75,7 @@ extension TabletCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
+        @OptionGroup var change: ChangeOptions
         @Option(help: "The node that has the replica.")
         var from: String
         @Option(help: "The node that receives the replica.")
@@ -87,11 +88,11 @@ extension TabletCommand {
         func run() async throws {
             let id = TabletID(tablet)
             try await connection.withClient { client in
-                let version = try await client.commit(
-                    .moveReplica(id, from: from, to: to), force: force)
-                try await wait.wait(
-                    "tablet \(tablet) is still moving",
-                    success: "tablet \(tablet) has moved to \(to)", client, after: version
+                let version = try await change.commit(
+                    .moveReplica(id, from: from, to: to), force: force, client,
+                    to: "move the replica of tablet \(tablet) from \(from) to \(to)")
+                let moved = try await wait.wait(
+                    "tablet \(tablet) is still moving", client, after: version
                 ) { directory in
                     try await TabletCommand.require(id, in: directory, client)
                     guard let own = directory.tablets.first(where: { $0.id == id }),
@@ -99,6 +100,7 @@ extension TabletCommand {
                     else { return "tablet \(tablet) or node \(to) does not exist" }
                     return try Move.rest(of: own, to: node)
                 }
+                try change.conclude("tablet \(tablet) has moved to \(to)", isComplete: moved != nil)
             }
         }
 
@@ -129,6 +131,7 @@ extension TabletCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
+        @OptionGroup var change: ChangeOptions
         @Option(help: "The new leader.")
         var to: String
         @Argument(help: "The number of the tablet.")
@@ -143,13 +146,18 @@ extension TabletCommand {
                     throw TenonError(
                         .invalid, .notApplied, "node \(to) does not exist; the nodes are: \(names)")
                 }
-                if directory.tablets.first(where: { $0.id == id })?.leader == node.id { return }
+                if change.dryRun {
+                    try await client.rehearseTransfer(of: id, to: node.id)
+                    try change.stop(before: "let \(to) lead tablet \(tablet)")
+                }
+                let result = "\(to) leads tablet \(tablet)"
+                if directory.tablets.first(where: { $0.id == id })?.leader == node.id {
+                    return try change.conclude(result)
+                }
                 try await client.transferLeadership(of: id, to: node.id)
                 var sinceOrder = Stopwatch()
-                try await wait.wait(
-                    "tablet \(tablet) still has another leader",
-                    success: "\(to) leads tablet \(tablet)", client,
-                    needsLeaders: true
+                let led = try await wait.wait(
+                    "tablet \(tablet) still has another leader", client, needsLeaders: true
                 ) { directory in
                     try await TabletCommand.require(id, in: directory, client)
                     let own = directory.tablets.first { $0.id == id }
@@ -161,6 +169,7 @@ extension TabletCommand {
                     }
                     return "waiting until \(to) leads"
                 }
+                try change.conclude(result, isComplete: led != nil)
             }
         }
     }

@@ -28,7 +28,7 @@ extension TabletCommand {
         @OptionGroup var wait: WaitOptions
         @Option(help: ArgumentHelp("With a keyspace: the border to remove.", valueName: "key"))
         var at: String?
-        @OptionGroup var output: Output
+        @OptionGroup var change: ChangeOptions
         @Argument(help: "The number of a tablet, or the name of a keyspace.")
         var tablet: String
 
@@ -43,18 +43,19 @@ extension TabletCommand {
             try await connection.withClient { client in
                 let source = try self.source(at: border, in: try await client.describeAtLeader())
                 let id = source.id
-                let version = try await client.commit(.mergeTablet(id))
+                let version = try await change.commit(
+                    .mergeTablet(id), client, to: "merge tablet \(id) into the tablet before it")
                 let merged = try await wait.wait(
                     "tablet \(id) is not merged", client, after: version
                 ) { directory in
                     guard directory.tablets.contains(where: { $0.id == id }) else { return nil }
                     return try await Merge.repeatOrder(for: id, client)
                 }
-                guard !wait.noWait || output.isJSON else { return }
+                guard !wait.noWait || change.output.isJSON else { return }
                 let directory = if let merged { merged } else { try await client.describe() }
                 let holder = directory.tablet(of: source.keyspace, holding: source.lower)
                 let rows = holder.map { [TabletRow($0, in: directory)] } ?? []
-                try output.show(rows)
+                try change.output.show(rows)
             }
         }
 

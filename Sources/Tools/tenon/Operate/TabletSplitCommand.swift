@@ -25,7 +25,7 @@ extension TabletCommand {
         @OptionGroup var wait: WaitOptions
         @Option(help: ArgumentHelp("The first key of the new tablet.", valueName: "key"))
         var at: String
-        @OptionGroup var output: Output
+        @OptionGroup var change: ChangeOptions
         @Argument(help: "The number of a tablet, or the name of a keyspace.")
         var tablet: String
 
@@ -43,7 +43,7 @@ extension TabletCommand {
                     return newTablet.leader == NodeID(0)
                         ? "waiting for a leader of tablet \(newTablet.id)" : nil
                 }
-                guard !wait.noWait || output.isJSON else { return }
+                guard !wait.noWait || change.output.isJSON else { return }
                 let directory = if let split { split } else { try await client.describe() }
                 try show(directory, id, key, before)
             }
@@ -56,6 +56,8 @@ extension TabletCommand {
             var before = try await client.describeAtLeader()
             while true {
                 let id = try self.id(of: key, in: before)
+                try await change.stopIfDry(
+                    .splitTablet(id, at: key), client, before: "split tablet \(id)")
                 do throws(TenonError) {
                     try await client.direct(.splitTablet(id, at: key))
                     return (id, before)
@@ -113,7 +115,7 @@ extension TabletCommand {
             let newTablet = Split.newTablet(at: key, of: id, in: directory, before)
             let rows = directory.tablets.filter { $0.id == id || $0.id == newTablet?.id }
                 .map { TabletRow($0, in: directory) }
-            try output.show(rows)
+            try change.output.show(rows)
         }
     }
 }

@@ -71,7 +71,7 @@ struct UpgradeCommand: AsyncParsableCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
-        @Flag(help: "Only check whether the command would succeed.") var dryRun = false
+        @OptionGroup var change: ChangeOptions
 
         func run(with client: TenonClient) async throws {
             let state = try await UpgradeState(of: client)
@@ -79,23 +79,31 @@ struct UpgradeCommand: AsyncParsableCommand {
             guard state.behind.isEmpty else {
                 throw Exit.notApplied.reporting(state.summary)
             }
-            guard version < state.newest else { return print(state.summary) }
-            guard !dryRun else {
-                return print("would raise the logic version from \(version) to \(state.newest)")
+            guard version < state.newest else {
+                return try change.output.show(
+                    ["dryRun": change.dryRun, "complete": true, "result": state.summary]
+                        as JSONFields,
+                    text: state.summary)
+            }
+            if change.dryRun {
+                try await client.rehearseIfKnown(.raiseLogic(to: version.next))
+                try change.stop(
+                    before: "raise the logic version from \(version) to \(state.newest)")
             }
             while version < state.newest {
                 version = version.next
                 try await client.direct(.raiseLogic(to: version))
+                guard !wait.noWait else {
+                    change.output.say("logic version \(version) is required")
+                    return try change.conclude("", isComplete: false)
+                }
                 try await awaitInForce(version, client)
-                if wait.noWait { return print("logic version \(version) is required") }
             }
+            try change.conclude("logic version \(version) is in force")
         }
 
         private func awaitInForce(_ version: ClusterVersion, _ client: TenonClient) async throws {
-            try await wait.wait(
-                "the upgrade is not finished", success: "logic version \(version) is in force",
-                client
-            ) { directory in
+            try await wait.wait("the upgrade is not finished", client) { directory in
                 directory.logic.inForce >= version
                     ? nil : "members still have to save the version: see `tenon upgrade status`"
             }

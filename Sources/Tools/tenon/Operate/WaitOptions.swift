@@ -36,7 +36,6 @@ struct WaitOptions: ParsableArguments {
     ///
     /// - Parameters:
     ///   - failure: the beginning of the error message after a timeout.
-    ///   - success: the line that is printed at the end.
     ///   - order: the version of the order. `pending` sees no older directory, in which the change
     ///   could seem complete: a node that has just joined would look removed.
     ///   - needsLeaders: whether `pending` reads the leaders of tablets. Each poll then asks all
@@ -46,19 +45,17 @@ struct WaitOptions: ParsableArguments {
     /// - Throws: ``Exit/negative`` after a timeout. The change itself continues.
     @discardableResult
     func wait(
-        _ failure: String, success: String? = nil, _ client: TenonClient,
+        _ failure: String, _ client: TenonClient,
         after order: Timestamp = .zero, needsLeaders: Bool = false,
         _ pending: (Directory) async throws -> String?
     ) async throws -> Directory? {
         guard !noWait else { return nil }
-        let directory = try await poll(failure, after: order, until: pending) {
+        return try await poll(failure, after: order, until: pending) {
             needsLeaders ? try? await client.describeWithLeaders() : try? await client.describe()
         }
-        if let success { print(success) }
-        return directory
     }
 
-    /// The loop of ``wait(_:success:_:after:needsLeaders:_:)``. `describe` returns the directory
+    /// The loop of ``wait(_:_:after:needsLeaders:_:)``. `describe` returns the directory
     /// of any node; nil if no node answers.
     func poll(
         _ failure: String, after order: Timestamp,

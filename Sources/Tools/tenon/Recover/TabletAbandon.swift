@@ -26,11 +26,12 @@ extension TabletCommand {
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
         @Flag(help: "Confirm that the data of the tablet is given up.") var yes = false
-        @OptionGroup var output: Output
+        @OptionGroup var change: ChangeOptions
         @Argument(help: "The number of the tablet.") var tablet: UInt64
 
         func validate() throws {
-            try require(yes, "This gives up tablet \(tablet). Add --yes to confirm.")
+            try require(
+                yes || change.dryRun, "This gives up tablet \(tablet). Add --yes to confirm.")
         }
 
         func run() async throws {
@@ -39,7 +40,8 @@ extension TabletCommand {
                 let before = try await client.describeAtLeader()
                 guard let old = before.tablets.first(where: { $0.id == id })
                 else { throw InputError("there is no tablet \(id): see `tenon tablet list`") }
-                let version = try await client.commit(.abandonTablet(id))
+                let version = try await change.commit(
+                    .abandonTablet(id), client, to: "give up the data of tablet \(id)")
                 let replaced = try await wait.wait(
                     "tablet \(id) is not replaced", client, after: version
                 ) { directory in
@@ -48,8 +50,9 @@ extension TabletCommand {
                     }
                     return isReplaced ? nil : "its keys have no other tablet yet"
                 }
-                guard replaced != nil else { return }
-                try output.show(["abandoned": tablet], text: "tablet \(id) is replaced")
+                try change.conclude(
+                    "tablet \(id) is replaced", isComplete: replaced != nil,
+                    adding: ["abandoned": tablet])
             }
         }
     }

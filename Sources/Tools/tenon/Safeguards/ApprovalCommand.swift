@@ -51,7 +51,7 @@ extension ApprovalCommand {
         func run(with client: TenonClient) async throws {
             try await change.carryOut(
                 .safeguard(.setPersons(persons.map(\.description))), client,
-                saying: "the two-person rule is on")
+                to: "switch the two-person rule on", saying: "the two-person rule is on")
             let agents = try await client.describeAtLeader().encryption?.agents ?? []
             for case .client(let name)? in agents.map({ Holder($0.name) }) {
                 Console.note(
@@ -68,19 +68,21 @@ extension ApprovalCommand {
             example: "tenon approval off --dry-run")
 
         @OptionGroup var change: AccessChangeOptions
-        @Flag(help: "Print the effect, and change nothing.") var dryRun = false
 
         func run(with client: TenonClient) async throws {
             let (all, keyspaces) = try await client.safeguards()
             for cover in all.covers(of: keyspaces) {
                 Console.note("note: a new rule needs `tenon approval cover \(cover)` again")
             }
-            guard dryRun else {
-                return try await change.carryOut(
-                    .safeguard(.setPersons([])), client, saying: "the two-person rule is off")
+            let order = AccessOrder.safeguard(.setPersons([]))
+            let effect = "let one person act alone, and delete all approvals"
+            if change.mode.dryRun {
+                try await change.mode.stop(
+                    before: effect, by: .access(order), as: GuardedAction(.switchOff), connection,
+                    client)
             }
-            print("this lets one person act alone, and deletes all approvals")
-            try await change.connection.rehearse(GuardedAction(.switchOff), client)
+            try await change.carryOut(
+                order, client, to: effect, saying: "the two-person rule is off")
         }
     }
 
@@ -101,6 +103,7 @@ extension ApprovalCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var words: ActionArguments
+        @OptionGroup var change: ChangeOptions
         @Option(
             name: .customLong("for"),
             help: .time("How long the approval counts, at most 7d (default: 1h)."))
@@ -110,12 +113,14 @@ extension ApprovalCommand {
             let (action, span) = (try words.parsed(), lifetime?.span ?? .seconds(3_600))
             try await connection.withClient { client in
                 try await requireTrueName(in: action, client)
-                let version = try await client.direct(.access(.safeguard(.approve(action, span))))
+                let version = try await change.commit(
+                    .access(.safeguard(.approve(action, span))), client,
+                    to: "approve for \(span.text): \(action)")
                 guard action.kind.isStanding else {
-                    return print("approved for \(span.text): \(action)")
+                    return try change.conclude("approved for \(span.text): \(action)")
                 }
                 let known = try await client.describe(notBefore: version).safeguards.approvals
-                print(
+                try change.conclude(
                     known.contains { action.covers($0.action) && $0.isStanding }
                         ? "approved until withdrawn: \(action)"
                         : "a second person must approve within \(span.text): \(action)")
@@ -140,23 +145,27 @@ extension ApprovalCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var words: ActionArguments
+        @OptionGroup var change: ChangeOptions
 
         func run() async throws {
             let action = try words.parsed()
             try await connection.withClient { client in
                 let known = try await client.safeguards().all.approvals
                 let order = AccessOrder.safeguard(.withdraw(action))
+                let absence = InputError("\"\(action)\" had no approval: see `tenon approval list`")
+                let wasApproved = known.contains { action.covers($0.action) }
+                if change.dryRun, !wasApproved { throw absence }
+                try await change.stopIfDry(
+                    .access(order), client, before: "withdraw all approvals of: \(action)")
                 if !action.kind.concernsData {
                     try await client.direct(.access(order))
                 } else if try await client.changeAccess(order)?.tabletsBehind.isEmpty == false {
                     throw Exit.negative.reporting(
                         "some tablets may still allow it: see `tenon status`")
                 }
-                guard known.contains(where: { action.covers($0.action) }) else {
-                    throw InputError("\"\(action)\" had no approval: see `tenon approval list`")
-                }
+                guard wasApproved else { throw absence }
             }
-            print(Console.field("no longer approved: \(action)"))
+            try change.conclude(Console.field("no longer approved: \(action)"))
         }
     }
 

@@ -29,8 +29,10 @@ struct BreakGlassCommand: AsyncParsableCommand {
     @Option(help: "The reason, for the audit log.") var reason: String
     @Option(help: .file("Approve this plan of a recovery instead."))
     var plan: String?
+    @OptionGroup var change: ChangeOptions
 
     func validate() throws {
+        try require(plan == nil || !change.dryRun, "--plan changes nothing: leave --dry-run out.")
         try require(
             BreakGlass.isReason(reason),
             "--reason takes one line of 1 to \(BreakGlass.reasonBytesMax) bytes.")
@@ -53,9 +55,11 @@ struct BreakGlassCommand: AsyncParsableCommand {
         var own = connection
         own.certs = folder
         try await own.withClient {
-            try await $0.direct(.access(.safeguard(.breakGlass(reason: reason))))
+            let order = DirectoryOrder.access(.safeguard(.breakGlass(reason: reason)))
+            try await change.stopIfDry(order, $0, before: "switch the two-person rule off")
+            try await $0.direct(order)
         }
-        print("the two-person rule is off: name new persons with `tenon approval on`")
+        try change.conclude("the two-person rule is off: name new persons with `tenon approval on`")
         Console.note(
             "note: all covers and approvals have ended, too: `tenon audit list` names them")
     }

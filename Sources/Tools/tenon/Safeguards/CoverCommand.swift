@@ -51,6 +51,7 @@ struct CoverCommand: AsyncParsableCommand {
             }
             try await change.carryOut(
                 .safeguard(.cover(kind, keyspace: name)), client,
+                to: "let the two-person rule cover \(action.joined(separator: " "))",
                 saying: "the two-person rule covers \(action.joined(separator: " "))")
         }
     }

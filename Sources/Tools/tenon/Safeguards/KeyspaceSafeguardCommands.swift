@@ -38,6 +38,7 @@ extension KeyspaceCommand {
                 }
                 try await change.carryOut(
                     .safeguard(.setDefaultLifetime(keyspace: name, span)), client,
+                    to: "set the default lifetime of \(name) to \(lifetime)",
                     saying: span.map { "new values of \(name) expire after \($0.text)" }
                         ?? "\(name) has no default lifetime")
             }
@@ -63,10 +64,11 @@ extension KeyspaceCommand {
             try await client.requireNoGateway(in: name, "keep a backup without --keep instead")
             try await change.carryOut(
                 .safeguard(.hold(keyspace: name, name: "\(hold)")), client,
+                to: "place \(name) under the legal hold \(hold)",
                 saying: "\(name) is under the legal hold \(hold)")
             guard let since = try? await client.safeguards(of: name).heldSince, since != .zero
             else { return }
-            print("all values since version \(since) stay: see `tenon history`")
+            change.mode.output.say("all values since version \(since) stay: see `tenon history`")
         }
     }
 
@@ -81,7 +83,6 @@ extension KeyspaceCommand {
             example: "tenon keyspace release accounts case-17 --dry-run")
 
         @OptionGroup var change: AccessChangeOptions
-        @Flag(help: "Print the effect, and change nothing.") var dryRun = false
         @Argument(help: "The name of the keyspace.") var name: String
         @Argument(help: "The name of the hold.") var hold: NameArgument
 
@@ -94,14 +95,16 @@ extension KeyspaceCommand {
             let effect =
                 others.isEmpty
                 ? "values of \(name) expire again" : "\(name) stays under \(others)"
-            guard !dryRun else {
-                print("without \(hold), \(effect)")
-                return try await change.connection.rehearse(
-                    GuardedAction(.release, name, "\(hold)"), client)
+            let order = AccessOrder.safeguard(.release(keyspace: name, name: "\(hold)"))
+            let release = "release \(hold); without it, \(effect)"
+            if change.mode.dryRun {
+                try await change.mode.stop(
+                    before: release, by: .access(order),
+                    as: GuardedAction(.release, name, "\(hold)"),
+                    connection, client)
             }
             try await change.carryOut(
-                .safeguard(.release(keyspace: name, name: "\(hold)")), client,
-                saying: "\(hold) is released; \(effect)")
+                order, client, to: release, saying: "\(hold) is released; \(effect)")
         }
     }
 
@@ -121,9 +124,10 @@ extension KeyspaceCommand {
         @Argument(help: "Whether writes need signatures.") var setting: SwitchOption
 
         func run() async throws {
+            let writes = setting == .on ? "only signed writes" : "unsigned writes"
             try await change.carryOut(
                 .safeguard(.requireSignatures(keyspace: name, setting == .on)),
-                saying: "\(name) takes \(setting == .on ? "only signed" : "unsigned") writes")
+                to: "let \(name) take \(writes)", saying: "\(name) takes \(writes)")
         }
     }
 

@@ -24,15 +24,6 @@ extension ConnectionOptions {
         }
     }
 
-    /// Ends a dry run: prints whether holds and the two-person rule allow an action.
-    ///
-    /// - Throws: ``Exit/negative`` if one of them forbids the action.
-    func rehearse(_ action: GuardedAction, _ client: TenonClient) async throws {
-        let verdict = try await verdict(on: action, client)
-        if let text = verdict.text { print(text) }
-        guard verdict.isAllowed else { throw Exit.negative }
-    }
-
     /// Returns whether holds and the two-person rule allow an action, with the reason if one applies.
     func verdict(on action: GuardedAction, _ client: TenonClient) async throws -> (
         isAllowed: Bool, text: String?
@@ -55,7 +46,32 @@ extension ConnectionOptions {
     }
 }
 
+extension ChangeOptions {
+    /// Ends the dry run of an action that holds and the two-person rule can forbid.
+    ///
+    /// - Throws: ``Exit/negative`` if one of them forbids the action.
+    func stop(
+        before effect: String, by order: DirectoryOrder, as action: GuardedAction,
+        _ connection: ConnectionOptions, _ client: TenonClient
+    ) async throws -> Never {
+        let verdict = try await connection.verdict(on: action, client)
+        let notes = [verdict.text].compactMap(\.self)
+        guard verdict.isAllowed else {
+            try show(effect, notes: notes)
+            throw Exit.negative
+        }
+        try await client.rehearseIfKnown(order)
+        try stop(before: effect, notes: notes)
+    }
+}
+
 extension TenonClient {
+    /// Lets the nodes check an order too, unless an unfinished upgrade leaves only the command's
+    /// own checks.
+    func rehearseIfKnown(_ order: DirectoryOrder) async throws {
+        if try await describe().logic.inForce >= .safeDefaults { try await rehearse(order) }
+    }
+
     /// Returns the safeguards, and the users' keyspaces whose names this client may know.
     func safeguards() async throws -> (all: Safeguards, keyspaces: [Directory.Keyspace]) {
         let directory = try await describeAtLeader()

@@ -47,6 +47,7 @@ extension AccessCommand {
             let end = until?.time ?? present?.until ?? .never
             try await change.carryOut(
                 .grant(Grant(principal: "\(principal)", role: "\(role)", until: end)), client,
+                to: "give \(principal) the role \(role)",
                 saying: "\(principal) has the role \(role)"
                     + (end == .never ? "" : " until \(end.secondsText)"))
         }
@@ -76,7 +77,9 @@ extension AccessCommand {
                     exists: grants.contains { $0.principal == name && $0.role == role ?? $0.role },
                     or: state)
                 try await change.carryOut(
-                    .revoke(principal: name, role: role), client, saying: state, hasIfExists: true)
+                    .revoke(principal: name, role: role), client,
+                    to: "take \(role.map { "the role " + $0 } ?? "all roles") from \(name)",
+                    saying: state, hasIfExists: true)
             }
         }
     }
@@ -111,7 +114,10 @@ extension AccessCommand.Token {
             try PrivateFile.protectStandardOutput()
             let until = try await client.accessReport().time.later(by: lifetime?.span ?? .days(30))
             let (text, token) = ServiceToken.new(for: "\(principal)", until: until)
-            try await change.carryOut(.addToken(token), client, saying: text)
+            try await change.carryOut(
+                .addToken(token), client,
+                to: "create a token for \(principal) until \(until.secondsText)", saying: nil)
+            try change.mode.conclude(text, adding: ["token": text, "until": until.secondsText])
         }
     }
 
@@ -131,7 +137,8 @@ extension AccessCommand.Token {
             try absence.require(
                 exists: tokens.contains { $0.principal == "\(principal)" }, or: state)
             try await change.carryOut(
-                .revokeTokens(principal: "\(principal)"), client, saying: state, hasIfExists: true)
+                .revokeTokens(principal: "\(principal)"), client,
+                to: "revoke all tokens of \(principal)", saying: state, hasIfExists: true)
         }
     }
 }

@@ -60,6 +60,7 @@ extension AuditCommand {
         func run() async throws {
             try await change.carryOut(
                 .setAudit(keyspace: keyspace, mode),
+                to: "give \(keyspace) the audit mode \(mode)",
                 saying: "\(keyspace) has the audit mode \(mode)")
         }
     }
@@ -75,29 +76,31 @@ extension AuditCommand {
 
         @OptionGroup var change: AccessChangeOptions
         @Option(help: "The number of the first record that stays.") var before: UInt64
-        @Flag(help: "Print the effect, and change nothing.") var dryRun = false
 
         func validate() throws {
             try require(before > 1, "--before must be at least 2.")
         }
 
         func run() async throws {
-            print("this deletes all records up to \(before - 1) for good")
-            guard !dryRun || change.connection.hasEndpoints else { return }
+            let effect = "delete all records up to \(before - 1) for good"
+            if change.mode.dryRun, !change.connection.hasEndpoints {
+                try change.mode.stop(before: effect)
+            }
             try await change.connection.withClient { client in
-                guard !dryRun else {
-                    return try await change.connection.rehearse(
-                        GuardedAction(.trim, "\(before)"), client)
-                }
+                let order = AccessOrder.trimAudit(before: before)
                 // The event of the trim must come after the first record that stays.
                 guard try await client.auditHeads().contains(where: { $0.number >= before }) else {
                     throw missingRecord
                 }
-
-                try await change.carryOut(.trimAudit(before: before), client, saying: nil)
+                if change.mode.dryRun {
+                    try await change.mode.stop(
+                        before: effect, by: .access(order), as: GuardedAction(.trim, "\(before)"),
+                        change.connection, client)
+                }
+                try await change.carryOut(order, client, to: effect, saying: nil)
                 try await awaitEvent(client)
                 guard try await AuditLog(client).trim(before: before) else { throw missingRecord }
-                print("the audit log begins at record \(before)")
+                try change.mode.conclude("the audit log begins at record \(before)")
             }
         }
 

@@ -1,6 +1,7 @@
 import TenonLocalCluster
 import ArgumentParser
 import TenonAuthority
+import TenonSecurity
 import TenonTerminal
 import TenonWire
 
@@ -26,15 +27,23 @@ extension CertCommand.CA {
             abstract: "Create a CA and the client admin.",
             discussion: """
                 The owner of ca.key can act as any client. Keep the folder safe, and keep a copy.
-                """,
-            example: "tenon cert ca --ca ./tenon-ca")
+
+                If the CA of a running cluster is lost, give --succeed. Then replace ca.pem of each \
+                node by the new one, give all clients new folders, and run `tenon cert ca rotate`.
+
+                EXAMPLES
+                  tenon cert ca --ca ./tenon-ca
+                  tenon cert ca --ca ./new-ca --succeed /var/lib/tenon/certs/ca.pem
+                """)
 
         @OptionGroup var authority: AuthorityOptions
+        @Option(help: .file("The ca.pem of a cluster whose CA is lost.")) var succeed: String?
 
         func run() async throws {
             try await reportingErrors(isOrder: true) {
                 let new = authority.new
-                try new.create()
+                try new.create(
+                    succeeding: succeed.map { try PrivateFile(path: $0).certificates() } ?? [])
                 print("\(Console.field(new.path)): a new CA; keep ca.key off the nodes")
                 let admin = LocalFile.absolute(try new.folder(named: AccessRules.firstPrincipal))
                 print("export TENON_CERTS=\(Console.field(admin.quotedForShell))")
@@ -49,14 +58,27 @@ extension CertCommand.CA {
             discussion: """
                 All nodes must run. Clients of the old CA keep working until `tenon cert ca \
                 finish`. If the command is interrupted, repeat it.
+
+                After the loss of the old CA, its clients cannot check the renewed nodes. So the \
+                command then refuses until all clients have their new folders.
                 """,
             example: "tenon cert ca rotate")
 
         @OptionGroup var options: OfficeOptions
+        @Flag(help: "After the loss of the old CA: lock out the clients that still use it.")
+        var now = false
 
         func run() async throws {
-            try await options.withOffice { office, _ in try await office.rotate() }
-            print("next: run `tenon cert client NAME` for each client, then `tenon cert ca finish`")
+            try await options.withOffice { office, _ in
+                if options.change.dryRun {
+                    let nodes = try await office.checkRotation(isUrgent: now)
+                    try await office.checkRenewal(of: nodes)
+                    try options.change.stop(before: "renew \(nodes.count) nodes with a new CA")
+                }
+                try await office.rotate(isUrgent: now)
+            }
+            try options.change.conclude(
+                "next: run `tenon cert client NAME` for each client, then `tenon cert ca finish`")
         }
     }
 
@@ -72,8 +94,14 @@ extension CertCommand.CA {
             false
 
         func run() async throws {
-            try await options.withOffice { office, _ in try await office.finish(isUrgent: now) }
-            print("next: copy the new ca.pem to all clients")
+            try await options.withOffice { office, _ in
+                if options.change.dryRun {
+                    try await office.checkFinish(isUrgent: now)
+                    try options.change.stop(before: "let all nodes trust only the new CA")
+                }
+                try await office.finish(isUrgent: now)
+            }
+            try options.change.conclude("next: copy the new ca.pem to all clients")
         }
     }
 }

@@ -79,9 +79,17 @@ extension CertCommand {
         func run() async throws {
             try await options.withOffice { office, client in
                 let directory = try await client.describeAtLeader()
-                for node in all ? directory.nodes : try names.map(directory.member) {
+                let nodes = all ? directory.nodes : try names.map(directory.member)
+                let list = nodes.map(\.name).joined(separator: ", ")
+                if options.change.dryRun {
+                    try await office.checkRenewal(of: nodes)
+                    try options.change.stop(before: "give new keys and certificates to \(list)")
+                }
+                for node in nodes {
                     try await office.renew(node, hosts: hosts.isEmpty ? nil : hosts)
                 }
+                guard options.change.output.isJSON else { return }
+                try options.change.conclude("renewed: \(list)")
             }
         }
     }
@@ -114,7 +122,7 @@ extension CertCommand {
             let revocation = Revocation(holder, issuedThrough: max(.now, report.time, newest))
             var subject = "certificates"
             // The tokens go first, because the caller may revoke its own certificate.
-            if case .client(let name) = holder,
+            if case .client(let name) = holder, !change.mode.dryRun,
                 report.rules.tokens.contains(where: { $0.principal == name })
             {
                 _ = try await client.direct(.access(.revokeTokens(principal: name)))
@@ -122,6 +130,7 @@ extension CertCommand {
             }
             try await change.carryOut(
                 .revokeCertificates(revocation), client,
+                to: "revoke all certificates and tokens of \(holder)",
                 saying: "all \(subject) of \(holder) are revoked")
         }
 
@@ -161,7 +170,8 @@ extension NodeCommand {
 
                 With --replace, the new node takes the name of a member whose disk is lost, and may \
                 take its address. The old member leaves as soon as the new node joins. This also \
-                needs the role operator, or an operator's --consent from the last 24 hours.
+                needs the role operator, or an operator's --consent from the last 24 hours. After \
+                --consent, an invited node with another name may also take the member's address.
 
                 EXAMPLES
                   tenon node invite n4 > n4.token
@@ -192,34 +202,48 @@ extension NodeCommand {
 
         private func giveConsent(_ client: TenonClient) async throws {
             let directory = try await client.describe()
-            let version = try await client.direct(.access(.consentToSuccessor(node: node)))
+            let version = try await options.change.commit(
+                .access(.consentToSuccessor(node: node)), client,
+                to: "let a successor replace \(node) within 24 hours")
             await client.awaitDirectory(version, on: directory.nodes.filter { $0.name != node })
-            print("for 24 hours, the role security may run `tenon node invite \(node) --replace`")
+            try options.change.conclude(
+                "for 24 hours, the role security may run `tenon node invite \(node) --replace`")
+        }
+
+        private func stopIfDry(_ client: TenonClient) async throws {
+            try await options.change.stopIfDry(
+                .access(replace ? .inviteSuccessor(node: node) : .invite(node: node)), client,
+                before: "invite \(replace ? "a successor of " : "")\(node) for 24 hours")
+        }
+
+        private func reserveNumber(_ client: TenonClient) async throws {
+            try await stopIfDry(client)
+            let number = try await CertificateOffice(options.authority.existing, client)
+                .reserveNumber(for: node, isReplacing: replace)
+            let name = "\(Holder.node(number))"
+            try options.change.conclude(name, adding: ["name": name])
         }
 
         func run() async throws {
             if consent { return try await options.connection.withClient(giveConsent) }
-            if replace, !nameOnly, !options.authority.existing.exists {
+            if nameOnly { return try await options.connection.withClient(reserveNumber) }
+            if replace, !options.authority.existing.exists {
                 Console.note(
                     "an operator without the CA runs `tenon node invite \(node) --consent`, and "
                         + "leaves --replace to the role security")
             }
-            guard nameOnly else {
-                return try await options.withOffice { office, _ in
-                    if out == nil { try PrivateFile.protectStandardOutput() }
-                    let token = try await office.invite(node, hosts: hosts, isReplacing: replace)
-                    guard let out else { return print(try token.line().revealed.text ?? "") }
-                    let folder = CertificateFolder(out, of: .node)
-                    try folder.joinFile.write(Bytes(token.endpoints.joined(separator: ",")))
-                    try folder.save(token.credentials)
-                    print("\(node) joins with --node-certs \(Console.field(out))")
+            try await options.withOffice { office, client in
+                try await stopIfDry(client)
+                if out == nil { try PrivateFile.protectStandardOutput() }
+                let token = try await office.invite(node, hosts: hosts, isReplacing: replace)
+                guard let out else {
+                    let line = try token.line().revealed.text ?? ""
+                    return try options.change.conclude(line, adding: ["token": line])
                 }
-            }
-            try await options.connection.withClient { client in
-                print(
-                    Holder.node(
-                        try await CertificateOffice(options.authority.existing, client)
-                            .reserveNumber(for: node, isReplacing: replace)))
+                let folder = CertificateFolder(out, of: .node)
+                try folder.joinFile.write(Bytes(token.endpoints.joined(separator: ",")))
+                try folder.save(token.credentials)
+                try options.change.conclude("\(node) joins with --node-certs \(Console.field(out))")
             }
         }
     }

@@ -48,7 +48,7 @@ extension RoleCommand {
         func run() async throws {
             try await change.carryOut(
                 .defineRole(definition.role(changing: []), isReplacing: false),
-                saying: "role \(definition.name) created")
+                to: "create the role \(definition.name)", saying: "role \(definition.name) created")
         }
     }
 
@@ -79,7 +79,7 @@ extension RoleCommand {
             }
             try await change.carryOut(
                 .defineRole(definition.role(changing: rules), isReplacing: true), client,
-                saying: "role \(definition.name) altered")
+                to: "alter the role \(definition.name)", saying: "role \(definition.name) altered")
         }
     }
 
@@ -97,7 +97,9 @@ extension RoleCommand {
             let role = try await client.accessReport().rules.role(named: "\(name)")
             try absence.require(exists: role != nil, or: "there is no role \(name)")
             try await change.carryOut(
-                .dropRole("\(name)"), client, saying: "there is no role \(name) any more",
+                .dropRole("\(name)"), client,
+                to: "delete the role \(name), and take it from all principals",
+                saying: "there is no role \(name) any more",
                 hasIfExists: true)
         }
     }

@@ -34,6 +34,7 @@ struct AuthorityOptions: ParsableArguments {
 struct OfficeOptions: ParsableArguments {
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var authority: AuthorityOptions
+    @OptionGroup var change: ChangeOptions
 
     /// Runs `body`, and prints each step.
     func withOffice(_ body: (CertificateOffice, TenonClient) async throws -> Void) async throws {
@@ -44,7 +45,8 @@ struct OfficeOptions: ParsableArguments {
                 throw InputError(
                     "the CA in \(found.path) belongs to another cluster: give --ca DIR")
             }
-            try await body(CertificateOffice(found, client) { print($0) }, client)
+            try await body(
+                CertificateOffice(found, client) { [change] in change.output.say($0) }, client)
         }
     }
 }
@@ -57,20 +59,25 @@ struct AccessChangeOptions: ParsableArguments {
     @OptionGroup var connection: ConnectionOptions
     @Option(help: .time("How long to wait until all tablets follow (default: 30s)."))
     var wait: TimeOption?
+    @OptionGroup var mode: ChangeOptions
 
-    /// Connects, and calls ``carryOut(_:_:saying:hasIfExists:)``.
-    func carryOut(_ order: AccessOrder, saying success: String) async throws {
-        try await connection.withClient { try await carryOut(order, $0, saying: success) }
+    /// Connects, and calls ``carryOut(_:_:to:saying:hasIfExists:)``.
+    func carryOut(_ order: AccessOrder, to effect: String, saying success: String) async throws {
+        try await connection.withClient {
+            try await carryOut(order, $0, to: effect, saying: success)
+        }
     }
 
-    /// Gives the order, and prints `success` when the change is in force everywhere (Rule P1).
+    /// Gives the order, and prints `success` when the change is in force everywhere (Rule P1). A dry
+    /// run prints `effect`, and ends the command.
     ///
     /// - Parameter hasIfExists: whether a repeat needs the flag of ``AbsenceOption``.
     /// - Throws: ``Exit/negative`` if a tablet may still serve by the old rules.
     func carryOut(
-        _ order: AccessOrder, _ client: TenonClient, saying success: String?,
+        _ order: AccessOrder, _ client: TenonClient, to effect: String, saying success: String?,
         hasIfExists: Bool = false
     ) async throws {
+        try await mode.stopIfDry(.access(order), client, before: effect)
         let remedy = Self.remedy(hasIfExists: hasIfExists)
         let report = try await client.changeAccess(order, patience: wait?.duration ?? .seconds(30))
         guard let report else {
@@ -80,7 +87,7 @@ struct AccessChangeOptions: ParsableArguments {
         }
         await report.warnOfSafeguards(after: order, client)
         try present(report, remedy: remedy)
-        if let success { print(success) }
+        if let success { try mode.conclude(success) }
     }
 
     /// Returns the advice after a committed change that may not be in force everywhere.

@@ -11,8 +11,20 @@ tenon_restart: false
 tenon_remove: ""
 # Confirms that hosts or nodes have lost their disks, and join as new members: NAME,…
 tenon_replace: ""
+
+# Fills a new cluster from this backup: a folder on your machine, or s3://BUCKET/PATH.
+tenon_restore: ""
+# The recovery key of an encrypted backup, and further options of `tenon restore`.
+tenon_restore_keys: ""
+tenon_restore_options: ""
 # Whether `tenon restore` follows. The cluster then gets no keyspaces, roles or services.
-tenon_for_restore: false
+tenon_for_restore: "{{ tenon_restore != '' and tenon_restore_marks.done is not exists }}"
+
+# For recover.yml: the hosts or nodes that are lost for good, and further options of `tenon recover plan`.
+tenon_lost: ""
+tenon_recover_options: ""
+# Answers the question after a plan: restore, recover or adopt.
+tenon_confirm: ""
 
 # Whether to drain a node before its restart. A tablet with one voter cannot change its leader.
 tenon_drain: "{{ tenon_nodes_by_host | flatten | length >= 3 }}"
@@ -26,3 +38,5 @@ tenon_dir: "{{ inventory_dir }}"
 tenon_program: tenon
 tenon_operator: admin
 tenon_certs: "{{ tenon_dir }}/ca/{{ tenon_operator }}"
+# The file with the steps on a host. The playbooks for disasters name their own.
+tenon_script: host.py

@@ -8,8 +8,8 @@
     restart UNIT      restarts a node or the gateway
     retire CLUSTER    disables all services of this cluster
 
-The first four read the plan of templates/plan.j2 from standard input. It contains secrets, so no
-message may quote it. No step deletes data, or replaces a master key or a member's certificates.
+The steps without an argument read the plan of templates/plan.j2 from standard input. It contains
+secrets, so no message may quote it. No step deletes data, or replaces a master key or a member's certificates.
 """
 
 import base64
@@ -22,10 +22,11 @@ import json
 import os
 import pwd
 import re
+import ssl
 import subprocess
 import sys
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -43,6 +44,8 @@ NODE_TRIAL, SERVICE_TRIAL = 2, 5
 GATEWAY_WAIT = 120
 # The seconds within which a follower's host must see the folder of a new backup. NFS caches a miss.
 FOLDER_WAIT = 70
+# The seconds without an answer to a health check after which a node counts as hung.
+HUNG_AFTER = 15
 # The result of adjtimex(2) for a clock that is not synchronised.
 TIME_ERROR = 5
 
@@ -168,6 +171,10 @@ class Unit:
         run("systemctl", "disable", "--now", self.name)
         run("systemctl", "reset-failed", self.name, check=False)
 
+    def kill(self) -> None:
+        """Ends a process that would not answer a request to stop."""
+        run("systemctl", "kill", "--signal=KILL", self.name, check=False)
+
     def restart(self, trial: int) -> None:
         run("systemctl", "restart", self.name, check=False)
         changes.append(self.name)
@@ -200,11 +207,17 @@ class Plan:
     def drop_in(self, unit: Unit) -> str:
         return self.file(f"hosts/{self.host}/systemd/{unit.name}.d/topology.conf")
 
+    def authorities(self) -> list[str]:
+        """Returns the folder's CAs. During a rotation, the old one follows the new one."""
+        return certificates(self.file("ca/ca.pem"))
+
     def trusts(self, authorities: Path) -> bool:
-        """Whether the file has one of the plan's CAs. During a rotation, there are two."""
-        pattern = re.compile(r"-----BEGIN CERTIFICATE-----([^-]*)")
-        ours = pattern.findall(self.file("ca/ca.pem"))
-        return not set(ours).isdisjoint(pattern.findall(read(authorities)))
+        """Whether the file has one of the folder's CAs."""
+        return not set(self.authorities()).isdisjoint(certificates(read(authorities)))
+
+
+def certificates(text: str) -> list[str]:
+    return re.findall(r"-----BEGIN CERTIFICATE-----([^-]*)", text)
 
 
 class Node:
@@ -228,6 +241,39 @@ class Node:
         is_usable = self.has_data() and not self.has("outdated")
         return not (is_usable or self.is_founding or self.unit.process())
 
+    def settings(self) -> dict[str, Any]:
+        return dict(json.loads(read(self.folder / "node.json") or "{}"))
+
+    def health(self, check: str) -> str:
+        """Returns the reason why a health check fails; empty if it passes."""
+        address = re.sub(r"^0\.0\.0\.0:", "127.0.0.1:", self.settings()["http"])
+        # The check sends no secret, and the node's certificate may lack this address.
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        client = http.client.HTTPSConnection(address, timeout=HUNG_AFTER, context=context)
+        try:
+            with contextlib.closing(client):
+                client.request("GET", f"/health/{check}")
+                answer = client.getresponse()
+                return "" if answer.status == 200 else answer.read().decode(errors="replace")
+        except (OSError, http.client.HTTPException) as error:
+            return repr(error)
+
+    def is_out_of_service(self) -> bool:
+        """Whether the node runs, but serves nobody. Its restart then needs no other node."""
+        if not self.unit.process():
+            return False
+        if not self.plan.wishes["downgrade"]:
+            return bool(self.health("live"))
+        reason = self.health("ready")
+        return bool(reason) and not re.search("draining|leaving", reason)
+
+    def trust(self) -> None:
+        """Adds the folder's CA, if it succeeds a lost one that this node trusts."""
+        file = self.certs / "ca.pem"
+        if self.plan.trusts(file) and self.plan.authorities()[0] not in certificates(read(file)):
+            write(file, self.plan.file("ca/ca.pem"), "tenon")
+
     def check(self) -> list[str]:
         """Returns warnings."""
         if self.has_data() and not (self.certs / "node.pem").exists():
@@ -237,7 +283,7 @@ class Node:
             )
         if self.data.is_dir() and not (is_unused(self.data) or self.data.owner() == "tenon"):
             raise Refusal(f"{self.data} has files of another user: give {self.name} its own directory")
-        present = json.loads(read(self.folder / "node.json") or "{}").get("cluster")
+        present = self.settings().get("cluster")
         wanted = json.loads(self.plan.file(self.source + "node.json")).get("cluster")
         if self.has("node") and (self.folder / "node.json").exists() and present != wanted:
             raise Refusal(
@@ -247,7 +293,7 @@ class Node:
         warnings = []
         copy = self.plan.files.get(self.source + "master.key", "").split()
         if copy and read(self.key).split()[:1] not in ([], copy[:1]):
-            warnings.append(f"{self.key} has another key, and stays: copy it to {self.source}")
+            warnings.append(f"{self.key} has another key, and stays: adopt.yml copies it")
         if self.is_named and not self.is_vacant():
             warnings.append(f"{self.name} is not replaced, because it runs or has data")
         return warnings
@@ -268,7 +314,13 @@ class Node:
         # After a reboot, a founder would start without the permission to found the cluster.
         if self.plan.cluster:
             self.unit.enable()
-        if not self.unit.process():
+        self.trust()
+        # A hung node would forbid all other restarts, although its own restart may cure it.
+        is_due = self.plan.wishes["restart"] or self.unit.is_stale()
+        if is_due and self.is_out_of_service():
+            self.unit.kill()
+            self.unit.restart(NODE_TRIAL)
+        elif not self.unit.process():
             self.unit.restart(NODE_TRIAL)
 
     def prepare_first_start(self) -> None:
@@ -308,7 +360,8 @@ def check_ownership(plan: Plan) -> None:
         if not plan.trusts(file) and not (known and known == plan.cluster):
             raise Refusal(
                 f"{file} is the CA of another cluster: use the folder that has deployed this "
-                f"host. If that cluster is gone, move {SETTINGS} and its data away"
+                f"host. If that folder is lost, run adopt.yml. If that cluster is gone, move "
+                f"{SETTINGS} and its data away"
             )
     # A folder without an ID, as after `tenon recover`, proves itself by its CA.
     if known not in ("", plan.cluster) and (plan.cluster or not authorities):
@@ -322,19 +375,21 @@ def check_ownership(plan: Plan) -> None:
             raise Refusal(f"{unit.name} runs, and was set up by hand: stop it, or use another host")
 
 
-def needs_package(plan: Plan) -> bool:
+def check_package(plan: Plan) -> dict[str, object]:
     query = "dpkg-query", "--show", "--showformat=${db:Status-Status} ${Version}", "tenon"
     state, _, present = run(*query, check=False).stdout.partition(" ")
-    wanted = plan.wishes["version"]
+    wanted, rollback = plan.wishes["version"], []
     if not wanted and state != "installed":
         raise Refusal("Tenon is not installed: give -e tenon_package=FILE")
     comparison = "dpkg", "--compare-versions", wanted, "lt-nl", present or "0~"
-    if not plan.wishes["downgrade"] and run(*comparison, check=False).returncode == 0:
-        raise Refusal(
-            f"the host has {present}, and the package is the older {wanted}: to go back before "
-            "`tenon upgrade finish`, give -e tenon_downgrade=true"
-        )
-    return bool(wanted) and (state, present) != ("installed", wanted)
+    if run(*comparison, check=False).returncode == 0:
+        rollback.append(f"go back from {present} to {wanted}")
+        for node in plan.nodes:
+            is_first = not node.unit.process() or node.is_out_of_service()
+            order = "first, because it does not serve" if is_first else "while the others serve"
+            rollback.append(f"restart {node.name} {order}")
+    needs_package = bool(wanted) and (state, present) != ("installed", wanted)
+    return {"needs_package": needs_package, "rollback": rollback}
 
 
 def check(plan: Plan) -> dict[str, object]:
@@ -344,7 +399,7 @@ def check(plan: Plan) -> dict[str, object]:
     if plan.nodes and ctypes.CDLL(None).adjtimex(ctypes.create_string_buffer(512)) == TIME_ERROR:
         warnings.append("the clock is not synchronised: install chrony")
     nodes = [node.report() for node in plan.nodes]
-    return {"warnings": warnings, "needs_package": needs_package(plan), "nodes": nodes}
+    return {"warnings": warnings, "nodes": nodes, **check_package(plan)}
 
 
 def converge_nodes(plan: Plan) -> dict[str, object]:
@@ -422,9 +477,10 @@ def configure_prometheus(plan: Plan) -> Unit:
         run("adduser", *options, folder.name)
     make_folder(folder, folder.name)
     make_folder(folder / "certs", folder.name)
-    names = ["prometheus.yml", *(f"certs/{name}" for name in CLIENT_FILES)]
-    for name in names:
-        write(folder / name, plan.file(f"prometheus/{name}"), folder.name)
+    names = {f"certs/{name}": f"prometheus/certs/{name}" for name in CLIENT_FILES}
+    names["prometheus.yml"] = f"hosts/{plan.host}/prometheus.yml"
+    for name, source in names.items():
+        write(folder / name, plan.file(source), folder.name)
     write(UNITS / unit.name, plan.wishes["prometheus_unit"])
     alerts = sorted(Path("/usr/share/tenon").glob("*alerts.yml"))
     inputs = [UNITS / unit.name, *alerts, *(folder / name for name in names)]
@@ -501,7 +557,7 @@ def perform(step: str, argument: str = "") -> dict[str, object]:
     return {}
 
 
-def main() -> None:
+def main(perform: Callable[..., dict[str, object]]) -> None:
     os.umask(0o022)
     # The step of a killed playbook can still be running.
     with open(os.open("/run/tenon-host.lock", os.O_CREAT | os.O_WRONLY, 0o600), "w") as lock:
@@ -514,4 +570,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    main(perform)

@@ -1,5 +1,5 @@
 ---
-# Runs tenon_step of files/host.py on each host, and keeps its answer in tenon_host.
+# Runs tenon_step of files/host.py or files/rescue.py on each host, and keeps its answer in tenon_host.
 
 - name: Run the step {{ tenon_step }}
   ansible.builtin.command:

@@ -4,14 +4,13 @@
 
 - name: Check the options
   ansible.builtin.assert:
-    that:
-      - not ansible_check_mode
-      - not (tenon_is_founding and groups[tenon_group] | difference(ansible_play_hosts))
-    fail_msg: >-
-      {{ 'The role has no --check: use --dry-run of `tenon deploy render` and `tenon deploy apply`.'
-         if ansible_check_mode else 'A new cluster needs all its hosts: leave --limit out.' }}
+    that: not (tenon_is_founding and groups[tenon_group] | difference(ansible_play_hosts))
+    fail_msg: "A new cluster needs all its hosts: leave --limit out."
     quiet: true
   run_once: true
+
+- name: Prepare the hosts
+  ansible.builtin.import_tasks: helper.yml
 
 - name: Read the version of the package
   ansible.builtin.command:
@@ -22,12 +21,6 @@
   delegate_to: localhost
   become: false
   run_once: true
-
-- name: Copy the program for the steps on a host
-  ansible.builtin.copy:
-    src: host.py
-    dest: "{{ tenon_helper }}"
-    mode: "0644"
 
 - name: Check the hosts
   ansible.builtin.import_tasks: host.yml
@@ -40,7 +33,7 @@
       or groups[tenon_group] | difference(ansible_play_hosts) | length > 0
     fail_msg: >-
       No node has data, and {{ tenon_folder }} belongs to a cluster that has run. Mount the disks.
-      To restore a backup, render the file into a new folder, and give -e tenon_for_restore=true.
+      To restore a backup, render the file into a new folder, and give -e tenon_restore=BACKUP.
     quiet: true
   run_once: true
 
@@ -48,6 +41,19 @@
   ansible.builtin.debug:
     msg: "{{ tenon_host.warnings }}"
   when: tenon_host.warnings | length > 0
+
+- name: Show the plan of the rollback
+  ansible.builtin.debug:
+    msg: "{{ tenon_host.rollback }}"
+  when: tenon_host.rollback | length > 0
+
+- name: Stop unless the rollback is confirmed
+  ansible.builtin.fail:
+    msg: >-
+      The package is older than the release of a host. To go back before `tenon upgrade finish`,
+      give -e tenon_downgrade=true
+  when: not tenon_downgrade | bool and tenon_answers | selectattr('rollback') | list | length > 0
+  run_once: true
 
 - name: Install the package, which restarts nothing
   when: tenon_host.needs_package
@@ -101,6 +107,10 @@
   delegate_to: localhost
   become: false
   run_once: true
+
+- name: Restore the backup
+  ansible.builtin.include_tasks: restore.yml
+  when: tenon_restore != '' and tenon_group == 'tenon' and tenon_restore_marks.done is not exists
 
 # The services of a pair need both clusters, so site.yml has a later play for them.
 - name: Finish a single cluster

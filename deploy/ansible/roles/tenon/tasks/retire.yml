@@ -5,9 +5,11 @@
   ansible.builtin.command:
     argv:
       - python3
-      - "{{ tenon_helper }}"
+      - "-"
       - retire
       - "{{ lookup('ansible.builtin.file', tenon_folder ~ '/cluster-id') }}"
+    # The host has left the inventory, so it has no copy of this release's program.
+    stdin: "{{ lookup('ansible.builtin.file', 'host.py') }}"
   register: tenon_retired
   changed_when: tenon_retired.rc == 0 and (tenon_retired.stdout | from_json).changed
   failed_when: false

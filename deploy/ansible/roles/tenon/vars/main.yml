@@ -1,7 +1,7 @@
 ---
 # Ansible computes each value again whenever a task uses it.
 
-tenon_helper: /usr/local/lib/tenon-host.py
+tenon_helper: /usr/local/lib/tenon/{{ tenon_script }}
 tenon_upload: /var/cache/tenon-upload.deb
 tenon_retries: "{{ tenon_wait | int // 2 + 1 }}"
 
@@ -37,6 +37,17 @@ tenon_answers: "{{ ansible_play_hosts | map('extract', hostvars, 'tenon_host') |
 
 # The folder has a file for each node that the role has drained, until the node is ready again.
 tenon_marks: "{{ tenon_folder }}/drained"
+
+tenon_restore_marks: {begun: "{{ tenon_dir }}/restoring", done: "{{ tenon_dir }}/restored"}
+
+# A host's name stands for all its nodes.
+tenon_lost_names: "{{ [tenon_lost] | flatten | join(',') | split(',') | select | list }}"
+tenon_lost_nodes: >-
+  {{ (tenon_lost_names | select('in', groups['all']) | map('extract', hostvars, 'tenon_nodes') | flatten
+      | map(attribute='name') | list + tenon_lost_names | reject('in', groups['all']) | list) | unique | sort }}
+tenon_recovery: "{{ tenon_folder }}/recovery-{{ tenon_lost_nodes | join('+') | hash('sha256') | truncate(8, true, '') }}"
+# The obstacles to a recovery that the hosts have last reported.
+tenon_problems: "{{ tenon_answers | map(attribute='problems') | flatten }}"
 
 # The answer of the last `tenon deploy apply`; empty if one of its commands has failed.
 tenon_plan: "{{ (tenon_apply.stdout or '{}') | from_json }}"
