@@ -1,6 +1,9 @@
 """The measurements of Benchmarks/responsiveness."""
 
 import contextlib
+import json
+import os
+import signal
 import socket
 import subprocess
 import sys
@@ -67,6 +70,29 @@ def killed_leader(cluster: HTTPCluster, browser: Browser) -> Iterator[Figure]:
     yield Figure("seconds until an open console shows a killed leader", seconds, 3)
 
 
+def frozen_leader(cluster: HTTPCluster) -> Iterator[Figure]:
+    keys = [{k.replace("from", "key"): v for k, v in tablet.items() if k.startswith("from")}
+            for tablet in cluster.tablets("default")[1:]]
+    puts = "".join(json.dumps({"id": 0, "op": "put", "value": "1", **key}) + "\n" for key in keys)
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    with subprocess.Popen([TENON, "pipe"], env=cluster.environment, text=True, **pipes) as client:  # type: ignore[call-overload]
+
+        def write_all() -> None:
+            print(puts, end="", file=client.stdin, flush=True)
+            if not all(json.loads(client.stdout.readline())["ok"] for _ in keys):
+                sys.exit("a put has failed")
+
+        for state, pause in ("busy", 0), ("resting", 3):
+            time.sleep(10)  # The leaders even out.
+            write_all()
+            time.sleep(pause)
+            process = int(cluster.processes()[1].name)
+            os.kill(process, signal.SIGSTOP)
+            seconds = seconds_of(write_all)
+            os.kill(process, signal.SIGCONT)
+            yield Figure(f"seconds until 500 {state} tablets write after a node's freeze", seconds, 1.5)
+
+
 def no_quorum(cluster: HTTPCluster) -> Iterator[Figure]:
     def put() -> None:
         command = [TENON, "put", "a", "3", "--timeout", "2s"]
@@ -116,6 +142,8 @@ def figures() -> Iterator[Figure]:
             yield from readiness(cluster)
             yield from killed_leader(cluster, browser)
             yield from no_quorum(cluster)
+        with HTTPCluster("--tablets", "500") as cluster:
+            yield from frozen_leader(cluster)
         with HTTPCluster("--tablets", "10000") as cluster:
             yield from late_node(cluster)
             yield from large_page(cluster, browser)

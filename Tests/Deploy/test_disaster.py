@@ -8,7 +8,6 @@ import subprocess
 import threading
 import time
 from pathlib import Path
-from urllib.parse import urlsplit
 
 from commands import Failure, eventually
 from machines import DESK, ROOT
@@ -106,11 +105,12 @@ class LostCities(ExampleTest):
         page = self.pager.await_alert("TenonKeyspaceStopped", begin + 30, keyspace="accounts")
         print(f"\nthe page for {names} has arrived after {page['arrival'] - begin:.0f} s")
         self.assertEqual(page["labels"]["severity"], "page")
-        link = page["annotations"]["runbook_url"]
+        link, _, section = page["annotations"]["runbook_url"].partition("#")
+        self.assertEqual(section, "a-keyspace-is-stopped")
+        # A browser has no client certificate.
         authority = site[DESK].path("/home/ops/tenon-deploy/ca/ca.pem")
-        text = site.network.run(DESK, "curl", "--fail", "--noproxy", "*", "--cacert", authority, link)
-        self.assertIn(f'id="{urlsplit(link).fragment}"', text.stdout)
-        self.assertIn("recover.yml", text.stdout)
+        curl = "curl", "--fail", "--noproxy", "*", "--cacert", authority, link, f"{link}.md"
+        self.assertIn("## A keyspace is stopped", site.network.run(DESK, *curl).stdout)
 
     def follow(self, commands, **options):
         return self.site.shell(f"exec 2>&1; . tenon-deploy/env\n{commands}", **options)
@@ -185,7 +185,7 @@ class Mishaps(ExampleTest):
         site.shell("mv tenon-deploy lost")
         self.assert_refused(PACKAGE, "run adopt.yml")
         self.assertIn("create a new CA", site.play(book="adopt", fails=True))
-        site.kill_play("-e tenon_confirm=adopt", book="adopt", task="Let the nodes trust")
+        site.kill_play("-e tenon_confirm=adopt", book="adopt", task="Run the step trust")
         site.play("-e tenon_confirm=adopt", book="adopt")
         key = "hosts/h3/nodes/h3/master.key"
         site.shell(f"cmp lost/{key} tenon-deploy/{key}")

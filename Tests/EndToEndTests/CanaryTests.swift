@@ -106,6 +106,9 @@ struct CanaryTests {
                     && shown.components(separatedBy: Self.key).count > 3
             })
         #expect(hidden[0].contains("HTTP at node/"))
+        for _ in 0..<5 { _ = try await olga.failure("get", "guess") }
+        try #require(await Eventually.holds { try await cluster.succeed("top").contains("olga") })
+        #expect(try await !cluster.succeed("top", "--rows", "32").contains("guess"))
         return hidden
     }
 

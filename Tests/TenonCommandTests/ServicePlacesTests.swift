@@ -2,6 +2,7 @@ import Foundation
 import TenonAuthority
 import TenonCore
 import TenonSecurity
+import TenonWire
 import Testing
 
 @testable import TenonDeploy
@@ -89,6 +90,7 @@ final class ServicePlacesTests {
                     .write(old.file("hosts/\(host)/nodes/\(host)/\(name)").read())
             }
         }
+        try folder.file("found/h3/standby.key").write(Bytes("pair"))
         return old
     }
 
@@ -96,7 +98,9 @@ final class ServicePlacesTests {
     {
         let (old, file) = (try loseFolder(), Self.file(Self.inS3, hosts: 6))
         let plan = try render(file, isDryRun: true).adoption
-        #expect(plan.count == 3 && !folder.clusterID.exists)
+        #expect(plan.count == 4 && !folder.clusterID.exists)
+        #expect(try render(file).adoption == [] && !folder.clusterID.exists)
+        try folder.file("found/confirmed").write(Bytes())
         #expect(try render(file).adoption == plan)
         for name in ["h1", "h6"].flatMap({
             ["\($0)/nodes/\($0)/node.json", "\($0)/nodes/\($0)/master.key"]
@@ -108,12 +112,14 @@ final class ServicePlacesTests {
             trusted.map(\.domain) == [lost.domain, lost.domain] && trusted[1].bytes == lost.bytes)
         let client = try folder.certificates(ofClient: "backup").load()
         #expect(client.certificate.issuer == trusted[0].subject)
+        #expect(try text("standby.key") == "pair")
         #expect(try render(file).changes == [] && !folder.file("found").exists)
     }
 
     @Test func `hosts of two clusters are not adopted`() throws {
         _ = try loseFolder()
         try folder.file("found/h2/cluster-id").write(Bytes("two\n"))
+        try folder.file("found/confirmed").write(Bytes())
         #expect(throws: SecurityError.self) { try self.render(Self.file(Self.inS3, hosts: 6)) }
         #expect(try !folder.clusterID.exists && folder.authority.trusted().count == 1)
     }

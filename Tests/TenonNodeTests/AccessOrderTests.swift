@@ -114,6 +114,13 @@ import Testing
         #expect(
             SipHash.hash(0x0706_0504_0302_0100, key: Secret(Bytes(Array(0..<16))))
                 == 0x93F5_F579_9A93_2462)
+        let salt = Secret(Bytes(Array(0..<16)))
+        #expect(
+            SipHash.hash(0x0706_0504_0302_0100, followedBy: Array(8..<15), key: salt)
+                == 0xA129_CA61_49BE_45E5)
+        #expect(
+            SipHash.digest(of: "a", in: KeyspaceID(2), salt: salt)
+                != SipHash.digest(of: "a", in: KeyspaceID(3), salt: salt))
     }
 
     @Test func `a clock that is a year ahead revokes nothing`() throws {

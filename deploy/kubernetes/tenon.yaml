@@ -18,7 +18,6 @@ metadata:
   name: tenon
 spec:
   maxUnavailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app.kubernetes.io/name: tenon}
 ---

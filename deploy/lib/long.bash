@@ -69,6 +69,8 @@ long_network() {
 
 long_drills() {
     step "run all drills and their controls" deploy/drills/all
+    step "run all scenarios under each drill" deploy/drills/all --scenarios
+    step "flood a node with connections" Benchmarks/flood
     step "drill a pair as a deployed one" deploy/drills/deployed-pair
     step "run the controls of these drills" deploy/drills/deployed-pair --negative-control
     step "test a pair with other features" Tests/Standby/run

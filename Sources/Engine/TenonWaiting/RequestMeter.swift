@@ -43,7 +43,7 @@ package final class RequestMeter {
     /// The result of the last look-up. Most requests have the keyspace of the previous request.
     private var lastLookUp = (keyspace: KeyspaceID.directory, row: directoryRow)
     private let slowBound: TimeSpan
-    private var slow: [(operation: SlowOperation, key: Bytes?)] = []
+    private var slow: [(operation: SlowOperation, key: Bytes?, keyspace: KeyspaceID?)] = []
 
     package init(slowBound: TimeSpan) { self.slowBound = slowBound }
 
@@ -154,19 +154,19 @@ package final class RequestMeter {
             + known.applying.nanoseconds
         operation.phases.waiting = TimeSpan(
             nanoseconds: duration.nanoseconds - min(duration.nanoseconds, explained))
-        slow.append((operation, waiter.trail?.key))
+        // The digest of a denied key would confirm a guess (Rule P2).
+        let key = reason == .denied ? nil : waiter.trail?.key
+        slow.append((operation, key, keyspaces[Int(waiter.row)].id))
     }
 
     /// Removes and returns the slow operations, with digests instead of their keys.
     package func takeSlow(at time: WallTime, salt: @autoclosure () -> Secret) -> [SlowOperation] {
         defer { slow = [] }
-        return slow.map { operation, key in
+        return slow.map { operation, key, keyspace in
             var operation = operation
             operation.time = time
-            guard let key else { return operation }
-            var digest = Digest()
-            digest.combine(key)
-            operation.keyDigest = SipHash.hash(digest.value, key: salt())
+            guard let key, let keyspace else { return operation }
+            operation.keyDigest = SipHash.digest(of: key, in: keyspace, salt: salt())
             return operation
         }
     }

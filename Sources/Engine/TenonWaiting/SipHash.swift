@@ -1,6 +1,6 @@
 package import TenonCore
 
-/// SipHash-2-4 of a single number. Without the key, the result reveals nothing about the number.
+/// SipHash-2-4. Without the key, the result reveals nothing about the message.
 ///
 /// Source: Aumasson and Bernstein, "SipHash: a fast short-input PRF", 2012, section 2.
 package struct SipHash {
@@ -10,14 +10,29 @@ package struct SipHash {
 
     /// Hashes the 8 bytes of `number`, lowest first, with the first 16 bytes of `key`.
     package static func hash(_ number: UInt64, key: Secret) -> UInt64 {
+        hash(number, followedBy: [], key: key)
+    }
+
+    /// Returns the digest of a user's key. It includes the keyspace, so that nobody can test guesses
+    /// in a keyspace of their own (Rule P2).
+    package static func digest(of key: Bytes, in keyspace: KeyspaceID, salt: Secret) -> UInt64 {
+        hash(UInt64(keyspace.rawValue), followedBy: key.array, key: salt)
+    }
+
+    package static func hash(_ number: UInt64, followedBy bytes: [UInt8], key: Secret) -> UInt64 {
+        var words = [number] + [UInt64](repeating: 0, count: bytes.count / 8 + 1)
+        for (index, byte) in bytes.enumerated() {
+            words[1 + index / 8] |= UInt64(byte) << (8 * (index % 8))
+        }
+        // The last word has the length of the message in its highest byte.
+        words[words.count - 1] |= UInt64(8 + bytes.count) << 56
         var hash = SipHash()
         for (index, byte) in key.revealed.array.prefix(16).enumerated() {
             let shifted = UInt64(byte) << (8 * (index % 8))
             hash.state[index / 8] ^= shifted
             hash.state[index / 8 + 2] ^= shifted
         }
-        // The last word has the length of the message in its highest byte.
-        for word in [number, 8 << 56] {
+        for word in words {
             hash.state[3] ^= word
             hash.mix(rounds: 2)
             hash.state[0] ^= word

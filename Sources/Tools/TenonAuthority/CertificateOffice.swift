@@ -149,7 +149,7 @@ package struct CertificateOffice: Sendable {
         // Without a bridge, a client of the old CA would refuse each renewed node.
         var sightings = ClientSightings()
         for node in nodes { sightings.add(try await report(of: node)) }
-        try Self.requireNone(of: sightings.unrenewed)
+        try await Self.requireNone(of: sightings.unrenewed(by: client.accessReport().rules))
         return nodes
     }
 
@@ -193,7 +193,8 @@ package struct CertificateOffice: Sendable {
             }
             sightings.add(report)
         }
-        let clients = try await unrenewedClients(of: new).union(sightings.unrenewed)
+        let rules = try await client.accessReport().rules
+        let clients = try unrenewedClients(of: new, by: rules).union(sightings.unrenewed(by: rules))
         if !isUrgent { try Self.requireNone(of: clients) }
         return nodes
     }
@@ -207,8 +208,8 @@ package struct CertificateOffice: Sendable {
 
     /// Returns the clients whose newest certificate is from an older CA, and still works. Nodes
     /// forget their clients at a restart, but the CA's folder does not.
-    private func unrenewedClients(of new: Certificate) async throws -> Set<String> {
-        let rules = try await client.accessReport().rules
+    private func unrenewedClients(of new: Certificate, by rules: AccessRules) throws -> Set<String>
+    {
         let trusted = try authority.trusted().map(\.subject)
         var clients: Set<String> = []
         for certificate in try authority.issued()
@@ -245,6 +246,10 @@ private struct ClientSightings {
         new.formUnion(report.newLogins)
     }
 
-    /// A client with a new certificate need not return to each node that it has used before.
-    var unrenewed: Set<String> { connected.union(old.subtracting(new)) }
+    /// A client with a new certificate need not return to each node that it has used before. One
+    /// without a role, such as a retired `admin`, need not return at all.
+    func unrenewed(by rules: AccessRules) -> Set<String> {
+        let entitled = rules.grants.map { "\(Holder.client($0.principal))" }
+        return connected.union(old.subtracting(new).intersection(entitled))
+    }
 }

@@ -7,7 +7,9 @@ import TenonText
 /// Rebuilds a lost or outdated ``DeploymentFolder`` from the files that `adopt.yml` has found on the
 /// hosts. Each step can be repeated, and the folder is bound to the cluster last.
 ///
+///     found/confirmed      without this file, only a dry run sees the others
 ///     found/HOST/cluster-id
+///     found/HOST/standby.key
 ///     found/HOST/NODE/     ca.pem, node.pem, node.json, and master.key if the node has one
 struct Adoption {
     static let name: String = "found"
@@ -16,8 +18,10 @@ struct Adoption {
     private let folder: DeploymentFolder
 
     /// Returns nil if the folder has no such files.
-    init?(_ deployment: Deployment, in folder: DeploymentFolder) {
-        guard folder.file(Self.name).exists else { return nil }
+    init?(_ deployment: Deployment, in folder: DeploymentFolder, isDryRun: Bool) {
+        guard folder.file(isDryRun ? Self.name : Self.name + "/confirmed").exists else {
+            return nil
+        }
         (self.deployment, self.folder) = (deployment, folder)
     }
 
@@ -39,6 +43,7 @@ struct Adoption {
                 lines.append("copy the master keys of \(keys.map(\.name).joined(separator: ", "))")
             }
         }
+        if missingPairKey != nil { lines.append("copy the key of the followers") }
         let lost = try lostAuthorities().map(\.subject).joined(separator: ", ")
         return lines + (lost.isEmpty ? [] : ["create a new CA, which succeeds \(lost)"])
     }
@@ -50,6 +55,7 @@ struct Adoption {
             try discard(folder.authority.path, isUsed: folder.clusterID.exists, at: time)
             try folder.authority.create(succeeding: lost, at: time)
         }
+        if let missingPairKey { try folder.pairKey.write(missingPairKey.read()) }
         for cluster in deployment.clusters {
             for node in foundNodes(of: cluster) {
                 try takeFiles(of: node, in: folder[cluster.side])
@@ -62,6 +68,14 @@ struct Adoption {
 
     private func file(_ name: String, of node: Deployment.Node) -> PrivateFile {
         folder.file("\(Self.name)/\(node.host.name)/\(node.name)/\(name)")
+    }
+
+    /// A follower's copy of the pair's key, if the folder lacks it.
+    private var missingPairKey: PrivateFile? {
+        guard !folder.pairKey.exists else { return nil }
+        let hosts = deployment.clusters.flatMap(\.hosts)
+        return hosts.map { folder.file("\(Self.name)/\($0.name)/standby.key") }.first(
+            where: \.exists)
     }
 
     /// The nodes that have run. The file can name further ones.

@@ -41,7 +41,7 @@ package struct Rendering {
             deployment, folder, isDryRun, time
         )
         try checkStandby()
-        if let found = Adoption(deployment, in: folder) {
+        if let found = Adoption(deployment, in: folder, isDryRun: isDryRun) {
             adoption = try found.plan()
             guard note(Adoption.name) else { return }
             try found.carryOut(at: time)

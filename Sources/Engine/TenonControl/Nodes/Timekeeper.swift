@@ -91,6 +91,12 @@ package final class Timekeeper {
         return .done
     }
 
+    /// Returns the answer that ``acceptClock(now:)`` would give.
+    package func rehearseAcceptance(now: Instant) -> Answer {
+        var copy = clock.agreed
+        return copy.accept(at: now) || copy.state.isKnown ? .done : .refusal(Self.tooFewClocks)
+    }
+
     private static let tooFewClocks = Refusal(
         .unavailable, "this node still waits for the clocks of other nodes: start more nodes",
         retryAfterMilliseconds: 200)

@@ -219,11 +219,12 @@ final class ClientRequests {
         case .security(.checkMasterKey): return control.keys.checkMasterKey()
         case .security: return .refusal(Self.noCertificates)
         case .monitor: return .refusal(Refusal(.invalid, "only a server keeps observations"))
-        case .acceptClock where single.request.isDryRun, .compact where single.request.isDryRun:
-            return .done
+        case .acceptClock where single.request.isDryRun:
+            return control.time.rehearseAcceptance(now: now)
         case .acceptClock: return control.time.acceptClock(now: now)
         case .compact(let keyspace):
             try checkEpoch(of: single)
+            guard !single.request.isDryRun else { return .done }
             space.purgeFully(tablets.all.filter { $0.keyspace == keyspace })
             return .done
         default: return nil

@@ -124,13 +124,16 @@ package final class AccessCheck {
         return event(for: request.body, by: client.caller)
     }
 
-    /// Returns whether a client may read a key. A dropped keyspace shows no key to anybody.
+    /// Returns whether a client may learn of a key, as it could by a scan. A keyspace that is
+    /// dropped, or whose exports need an approval, shows no key to anybody.
     package func readableKeys(of client: ClientConnection?) -> @Sendable (Bytes, KeyspaceID) -> Bool
     {
         let rights = client?.caller.rights ?? Rights()
-        let living = Set(cluster.directory.keyspaces.filter { !$0.isDropped }.map(\.id))
+        let living = cluster.directory.keyspaces.filter { !$0.isDropped }.map(\.id)
+        let open = Set(living.filter { copy.safeguards(of: $0)?.guardsExports != true })
         return { key, keyspace in
-            living.contains(keyspace) && rights.allows(.read, key, in: keyspace)
+            open.contains(keyspace) && rights.allows(.read, key, in: keyspace)
+                && rights.allows(.scan, key, in: keyspace)
         }
     }
 

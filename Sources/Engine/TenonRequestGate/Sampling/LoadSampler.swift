@@ -10,8 +10,8 @@ package final class LoadSampler {
     private var requests = SamplePace()
     private var conflicts = SamplePace()
     private var random = SeededGenerator(seed: 2)
-    /// The samples of this round. Their digests are not salted yet.
-    private var samples: [LoadSample] = []
+    /// The samples of this round. Their keys are copies, which keep no frame in memory.
+    private var samples: [(sample: LoadSample, keys: [Bytes])] = []
 
     /// Counts a single request, which is decoded again only if it is drawn.
     package func count(_ request: Bytes, of client: ClientAccount) {
@@ -34,10 +34,9 @@ package final class LoadSampler {
         guard conflicts.count(found.count) else { return }
         while let (later, weight) = conflicts.take() {
             let conflict = found[found.count - 1 - later]
-            var sample = LoadSample(
+            let sample = LoadSample(
                 .conflict, weight: weight, keyspace: conflict.keyspace, tablet: conflict.tablet)
-            sample.keys = [Self.kept(conflict.key)]
-            samples.append(sample)
+            samples.append((sample, [conflict.key.compacted()]))
         }
     }
 
@@ -46,15 +45,16 @@ package final class LoadSampler {
         requests.endRound()
         conflicts.endRound()
         guard !samples.isEmpty else { return [] }
-        var taken = exchange(&samples, with: [])
         let salt = salt()
-        for place in taken.indices {
-            for index in taken[place].keys.indices {
-                let digest = taken[place].keys[index].digest
-                taken[place].keys[index].digest = SipHash.hash(digest, key: salt)
+        return exchange(&samples, with: []).map { sample, keys in
+            var sample = sample
+            sample.keys = keys.map { key in
+                LoadSample.Key(
+                    beginning: key[0..<min(key.count, LoadSample.Key.bytesMax)].compacted(),
+                    digest: SipHash.digest(of: key, in: sample.keyspace, salt: salt))
             }
+            return sample
         }
-        return taken
     }
 
     private func add(_ request: Request, bytes: Int, of client: ClientAccount, weight: UInt64) {
@@ -66,8 +66,12 @@ package final class LoadSampler {
             tablet: header.tablet)
         sample.source = client.caller.source
         sample.requestBytes = UInt64(bytes)
-        sample.keys = choose(from: operation?.auditKeys ?? request.body.auditKeys).map(Self.kept)
-        samples.append(sample)
+        // The digest of a denied key would confirm a guess (Rule P2).
+        let (rights, keyspace) = (client.caller.rights, header.keyspace)
+        let keys = choose(from: operation?.auditKeys ?? request.body.auditKeys).filter {
+            rights.allows(.read, $0, in: keyspace) || rights.allows(.write, $0, in: keyspace)
+        }
+        samples.append((sample, keys.map { $0.compacted() }))
     }
 
     /// Returns different keys that follow each other from a random place.
@@ -80,13 +84,5 @@ package final class LoadSampler {
             if !chosen.contains(key) { chosen.append(key) }
         }
         return chosen
-    }
-
-    /// Copies the beginning, which would otherwise keep the whole frame in memory.
-    private static func kept(_ key: Bytes) -> LoadSample.Key {
-        var digest = Digest()
-        digest.combine(key)
-        let beginning = key[0..<min(key.count, LoadSample.Key.bytesMax)].compacted()
-        return LoadSample.Key(beginning: beginning, digest: digest.value)
     }
 }

@@ -34,7 +34,7 @@ package struct LoadSample: Sendable {
         /// The first ``bytesMax`` bytes of the key.
         package let beginning: Bytes
         /// The digest of the whole key, as in ``SlowOperation/keyDigest``.
-        package var digest: UInt64
+        package let digest: UInt64
 
         package static let bytesMax = 96
 

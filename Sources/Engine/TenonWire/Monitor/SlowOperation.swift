@@ -26,7 +26,7 @@ package struct SlowOperation: Hashable, Sendable {
     package var kind: RequestKind
     package var keyspace: String
     package var tablet: TabletID
-    /// A salted digest of the first key; 0 if unknown. Equal keys have equal digests.
+    /// A salted digest of the first key; 0 if unknown. Equal keys of a keyspace have equal digests.
     package var keyDigest: UInt64 = 0
     package var duration: TimeSpan
     package var phases = Phases()

@@ -22,7 +22,8 @@ package final class LocalConsole: Sendable {
     private let surveyor: ClusterSurveyor
     private let listener: NIOAsyncChannel<Connection, Never>
     private let token = Bytes.random(count: 24).hexadecimalText
-    private let openConnections = Locked(0)
+    /// The open connections, oldest first.
+    private let channels = Locked<[any Channel]>([])
 
     /// Begins to listen.
     ///
@@ -60,13 +61,14 @@ package final class LocalConsole: Sendable {
     }
 
     private func serve(_ connection: Connection) async throws {
-        let count = openConnections.withLock { count in
-            count += 1
-            return count
+        // The oldest connection gives way, so that idle strangers cannot keep the page out.
+        let oldest = channels.withLock { open -> (any Channel)? in
+            open.append(connection.channel)
+            return open.count > Self.connectionsMax ? open.removeFirst() : nil
         }
-        defer { openConnections.withLock { $0 -= 1 } }
+        oldest?.close(promise: nil)
+        defer { channels.withLock { $0.removeAll { $0 === connection.channel } } }
         try await connection.executeThenClose { requests, answers in
-            guard count <= Self.connectionsMax else { return }
             var heads = ResponseHeads()
             for try await case .head(let request) in requests {
                 let response = await answer(request)

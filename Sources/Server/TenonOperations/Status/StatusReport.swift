@@ -35,7 +35,7 @@ package struct StatusReport: Sendable {
     /// The highest applied index of each tablet. The lag of a replica is the distance to this
     /// index.
     private let appliedMax: [TabletID: UInt64]
-    private let directory: Directory?
+    let directory: Directory?
     /// The time in which nodes notice that a peer has ended.
     private static let noticeTime = Duration.milliseconds(500)
 

@@ -7,6 +7,8 @@ import TenonCore
 ///
 /// `@unchecked Sendable`: only `loop` uses the variables.
 final class LoopTimer: NIOScheduledCallbackHandler, @unchecked Sendable {
+    private static let earlinessMax = TimeSpan.milliseconds(40)
+
     private let loop: any EventLoop
     private let delayMin: TimeSpan
     private var due = Instant.distantFuture
@@ -27,6 +29,11 @@ final class LoopTimer: NIOScheduledCallbackHandler, @unchecked Sendable {
         let delay = Int64(clamping: max(delayMin, deadline.since(now)).nanoseconds)
         // Only a loop that has ended refuses a callback.
         callback = try? loop.scheduleCallback(in: .nanoseconds(delay), handler: self)
+    }
+
+    /// Cancels the timer if `deadline` is so much later that a wake-up would cost more than a new timer.
+    func cancel(ifLongBefore deadline: Instant) {
+        if due < deadline, deadline.since(due) > Self.earlinessMax { cancel() }
     }
 
     func cancel() {

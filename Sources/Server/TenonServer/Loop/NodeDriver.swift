@@ -151,7 +151,9 @@ final class NodeDriver: @unchecked Sendable {
     /// Schedules the node's next turn. Most deadlines move on before they are due, and the timer
     /// then follows without a turn.
     private func setTimer(now: Instant) {
-        timer.set(for: node.nextDeadline, now: now) {
+        let deadline = node.nextDeadline
+        timer.cancel(ifLongBefore: deadline)
+        timer.set(for: deadline, now: now) {
             let now = self.clock.now
             guard now >= self.node.nextDeadline else { return self.setTimer(now: now) }
             self.wantTurn(endsTask: true)

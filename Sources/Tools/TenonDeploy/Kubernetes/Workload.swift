@@ -53,11 +53,10 @@ struct Workload {
             "v1", "Service", named: own, ["spec": isHeadless ? spec.adding(headless) : spec])
     }
 
-    /// Lets one ready pod end at a time. A pod that does not serve may always end.
+    /// Lets one pod end at a time. A pod that is not ready may still vote, so it counts too.
     var disruptionBudget: JSON {
         let spec: JSON = [
-            "maxUnavailable": 1, "unhealthyPodEvictionPolicy": "AlwaysAllow",
-            "selector": ["matchLabels": label],
+            "maxUnavailable": 1, "selector": ["matchLabels": label],
         ]
         return object("policy/v1", "PodDisruptionBudget", ["spec": spec])
     }

@@ -29,10 +29,13 @@ struct DrillList: ParsableCommand {
     @OptionGroup var output: Output
 
     func run() throws {
-        let drills = DrillPlan.all.map { ["name": $0.name, "summary": $0.summary] }
+        let drills = DrillPlan.all.map { plan -> JSONFields in
+            ["name": plan.name, "summary": plan.summary, "ownLoad": plan.hasOwnLoad]
+        }
         let rows = DrillPlan.all.map { [$0.name, $0.summary] }
         try output.show(
-            ["drills": drills], text: TextTable(header: ["drill", "fault"], rows: rows).description)
+            ["drills": drills] as JSONFields,
+            text: TextTable(header: ["drill", "fault"], rows: rows).description)
         output.say("To drill a deployed cluster with your own fault, use `tenon drill run custom`.")
     }
 }

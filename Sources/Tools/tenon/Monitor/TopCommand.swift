@@ -14,8 +14,8 @@ struct TopCommand: AsyncParsableCommand {
             Each node samples about 50 requests a second. The figures are estimates for the last \
             30 s, and include refused requests. A conflict is a failed condition, or a wait for a lock.
 
-            You see a key only if you may read it, and at most its first 96 bytes. Otherwise, the \
-            key appears as # and the digest that `tenon slow` shows too.
+            You see a key only if you may read and scan it, and at most its first 96 bytes. \
+            Otherwise, the key appears as # and the digest that `tenon slow` shows too.
 
             EXAMPLES
               tenon top

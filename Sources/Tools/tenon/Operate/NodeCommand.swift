@@ -201,11 +201,17 @@ extension NodeCommand {
         _ node: String, replacement: String?, force: Bool, _ client: TenonClient,
         _ wait: WaitOptions, _ change: ChangeOptions
     ) async throws {
+        let status =
+            wait.noWait ? nil : try? await StatusReport(asking: client, awaitsLosses: false)
+        let (pace, begin) = (status.map { CopyPace(leaving: node, in: $0) }, ContinuousClock.now)
         let version = try await change.commit(
             .remove(node: node, replacement: replacement), force: force, client,
             to: "move the replicas of \(node) to \(replacement ?? "other nodes"), and remove it")
         let removed = try await wait.wait("\(node) is still a member", client, after: version) {
             rest(of: node, in: $0)
+        }
+        if removed != nil, let text = pace?.text(after: begin.duration(to: .now)) {
+            change.output.note(text)
         }
         try change.conclude("\(node) is removed from the cluster", isComplete: removed != nil)
     }

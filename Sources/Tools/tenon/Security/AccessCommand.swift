@@ -111,7 +111,7 @@ extension AccessCommand.Token {
         var lifetime: TimeOption?
 
         func run(with client: TenonClient) async throws {
-            try PrivateFile.protectStandardOutput()
+            if !change.mode.dryRun { try PrivateFile.protectStandardOutput() }
             let until = try await client.accessReport().time.later(by: lifetime?.span ?? .days(30))
             let (text, token) = ServiceToken.new(for: "\(principal)", until: until)
             try await change.carryOut(

@@ -215,6 +215,11 @@ class Plan:
         """Whether the file has one of the folder's CAs."""
         return not set(self.authorities()).isdisjoint(certificates(read(authorities)))
 
+    def extend_trust(self, authorities: Path) -> None:
+        """Adds the folder's CA to the file, if it succeeds a lost one there."""
+        if self.trusts(authorities) and self.authorities()[0] not in certificates(read(authorities)):
+            write(authorities, self.file("ca/ca.pem"), authorities.owner())
+
 
 def certificates(text: str) -> list[str]:
     return re.findall(r"-----BEGIN CERTIFICATE-----([^-]*)", text)
@@ -260,19 +265,19 @@ class Node:
             return repr(error)
 
     def is_out_of_service(self) -> bool:
-        """Whether the node runs, but serves nobody. Its restart then needs no other node."""
+        """Whether the node runs, but no tablet counts on it. Its restart then needs no other node."""
         if not self.unit.process():
             return False
-        if not self.plan.wishes["downgrade"]:
-            return bool(self.health("live"))
+        if self.health("live"):
+            return True
+        return bool(self.plan.wishes["downgrade"]) and "no majority" in self.health("ready")
+
+    def is_ailing(self) -> bool:
+        """Whether a rollback finds the node unready. It may still vote, so it gets a drain."""
+        if not (self.plan.wishes["downgrade"] and self.unit.process() and self.unit.is_stale()):
+            return False
         reason = self.health("ready")
         return bool(reason) and not re.search("draining|leaving", reason)
-
-    def trust(self) -> None:
-        """Adds the folder's CA, if it succeeds a lost one that this node trusts."""
-        file = self.certs / "ca.pem"
-        if self.plan.trusts(file) and self.plan.authorities()[0] not in certificates(read(file)):
-            write(file, self.plan.file("ca/ca.pem"), "tenon")
 
     def check(self) -> list[str]:
         """Returns warnings."""
@@ -314,7 +319,7 @@ class Node:
         # After a reboot, a founder would start without the permission to found the cluster.
         if self.plan.cluster:
             self.unit.enable()
-        self.trust()
+        self.plan.extend_trust(self.certs / "ca.pem")
         # A hung node would forbid all other restarts, although its own restart may cure it.
         is_due = self.plan.wishes["restart"] or self.unit.is_stale()
         if is_due and self.is_out_of_service():
@@ -348,6 +353,7 @@ class Node:
             "host": self.plan.host,
             "vacant": is_vacant,
             "replace": is_vacant and self.is_named,
+            "ailing": self.is_ailing(),
             "stale": not is_vacant and (is_asked or self.unit.is_stale()),
         }
 
@@ -398,6 +404,8 @@ def check(plan: Plan) -> dict[str, object]:
     # A buffer of zeros only reads the state of the clock.
     if plan.nodes and ctypes.CDLL(None).adjtimex(ctypes.create_string_buffer(512)) == TIME_ERROR:
         warnings.append("the clock is not synchronised: install chrony")
+    if plan.wishes["standby"].startswith("s3://") and "standby/s3-credentials" not in plan.files:
+        warnings.append("the follower gets no profile: put one that only reads into s3-reader-credentials")
     nodes = [node.report() for node in plan.nodes]
     return {"warnings": warnings, "nodes": nodes, **check_package(plan)}
 

@@ -1,6 +1,7 @@
 """The steps of the playbooks for disasters on one host. They follow the rules of host.py.
 
-    trust      lets the nodes trust the successor of a lost CA
+    trust      lets the nodes and the gateway trust the successor of a lost CA
+    survey     names the survivors that are ready
     inspect    stops the survivors, and reports their data
     rehearse   checks the plan of their recovery
     recover    applies this plan
@@ -33,8 +34,14 @@ def run_recover(node: Node, *arguments: str) -> subprocess.CompletedProcess[str]
 
 def trust(plan: Plan) -> dict[str, object]:
     for node in plan.nodes:
-        node.trust()
+        plan.extend_trust(node.certs / "ca.pem")
+    plan.extend_trust(Path("/etc/tenon-gateway/ca.pem"))
     return {}
+
+
+def survey(plan: Plan) -> dict[str, object]:
+    running = [node for node in survivors(plan) if node.unit.process()]
+    return {"ready": [node.name for node in running if not node.health("ready")]}
 
 
 def inspect(plan: Plan) -> dict[str, object]:
@@ -83,8 +90,8 @@ def resume(plan: Plan) -> dict[str, object]:
 
 def perform(step: str) -> dict[str, object]:
     steps = {
-        "trust": trust, "inspect": inspect, "rehearse": rehearse, "recover": recover,
-        "resume": resume,
+        "trust": trust, "survey": survey, "inspect": inspect, "rehearse": rehearse,
+        "recover": recover, "resume": resume,
     }
     plan = Plan(sys.stdin.read())
     check_ownership(plan)

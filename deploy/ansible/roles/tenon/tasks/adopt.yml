@@ -28,6 +28,14 @@
        | product(['node.json', 'master.key', 'certs/ca.pem', 'certs/node.pem']) | map('join', '/') | list }}
   no_log: true
 
+- name: Fetch the key of the followers
+  ansible.builtin.fetch:
+    src: /etc/tenon-standby/standby.key
+    dest: "{{ tenon_dir }}/found.new/{{ inventory_hostname }}/standby.key"
+    flat: true
+    fail_on_missing: false
+  no_log: true
+
 - name: Rebuild the folder on your machine
   delegate_to: localhost
   become: false
@@ -57,6 +65,12 @@
       ansible.builtin.fail:
         msg: "{{ tenon_unconfirmed }}"
       when: not tenon_is_confirmed
+
+    - name: Mark the adoption as confirmed
+      ansible.builtin.copy:
+        content: ""
+        dest: "{{ tenon_dir }}/found/confirmed"
+        mode: "0600"
 
     - name: Adopt the files
       ansible.builtin.command:

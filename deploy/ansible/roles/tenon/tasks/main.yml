@@ -9,6 +9,16 @@
     quiet: true
   run_once: true
 
+# A cluster with keyspaces, keys and persons of its own would refuse the restore.
+- name: Refuse to pass an unfinished restore
+  ansible.builtin.assert:
+    that: tenon_for_restore | bool or tenon_restore_marks.wanted is not exists or tenon_restore_marks.done is exists
+    fail_msg: >-
+      A restore is unfinished: repeat the playbook with its -e tenon_restore. To give it up, delete
+      {{ tenon_restore_marks.wanted }}.
+    quiet: true
+  run_once: true
+
 - name: Prepare the hosts
   ansible.builtin.import_tasks: helper.yml
 
@@ -89,7 +99,7 @@
 
 - name: Restart the nodes whose settings or program have changed
   ansible.builtin.include_tasks: restart.yml
-  loop: "{{ tenon_reports | selectattr('stale') | list }}"
+  loop: "{{ tenon_reports | selectattr('stale') | sort(attribute='ailing', reverse=true) }}"
   loop_control:
     loop_var: tenon_node
     label: "{{ tenon_node.name }}"

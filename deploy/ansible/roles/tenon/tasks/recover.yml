@@ -11,6 +11,26 @@
     quiet: true
   run_once: true
 
+- name: Check the need
+  ansible.builtin.include_tasks: recovery_need.yml
+  when: (tenon_recovery ~ '/applied') is not exists
+
+- name: Check the plan of an interrupted run again
+  when: (tenon_recovery ~ '/confirmed') is exists and (tenon_recovery ~ '/applied') is not exists
+  block:
+    - name: Rehearse the plan on each survivor
+      ansible.builtin.include_tasks: host.yml
+      vars:
+        tenon_step: rehearse
+
+    - name: Refuse an outdated plan
+      ansible.builtin.fail:
+        msg: >-
+          {{ tenon_problems + ['If no survivor has applied the plan, delete ' ~ tenon_recovery
+                               ~ ', and repeat the playbook.'] }}
+      when: tenon_problems | length > 0
+      run_once: true
+
 - name: Make and confirm the plan
   ansible.builtin.include_tasks: recovery_plan.yml
   when: (tenon_recovery ~ '/confirmed') is not exists

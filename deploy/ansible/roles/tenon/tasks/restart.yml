@@ -9,6 +9,7 @@
   when: tenon_node.stale
   block:
     # The check also fails for a node that the operator has drained, which therefore gets no mark.
+    # An ailing node would never pass. Its drain still waits while a tablet needs it.
     - name: Wait until all nodes are ready for the restart of {{ tenon_node.name }}
       ansible.builtin.command:
         argv: ["{{ tenon_program }}", upgrade, check]
@@ -16,7 +17,7 @@
       until: tenon_check.rc == 0
       retries: "{{ tenon_retries }}"
       delay: 2
-      when: (tenon_marks ~ '/' ~ tenon_node.name) is not exists
+      when: (tenon_marks ~ '/' ~ tenon_node.name) is not exists and not tenon_node.ailing
       changed_when: false
 
     - name: Mark {{ tenon_node.name }}

@@ -1,5 +1,14 @@
 ---
-# Fills a new cluster from tenon_restore. Two marks in the folder let a later run continue.
+# Fills a new cluster from tenon_restore. Marks in the folder let a later run continue.
+
+- name: Mark the restore as wanted
+  ansible.builtin.copy:
+    content: ""
+    dest: "{{ tenon_restore_marks.wanted }}"
+    mode: "0600"
+  delegate_to: localhost
+  become: false
+  run_once: true
 
 - name: Enable encryption, which the restore needs
   ansible.builtin.import_tasks: apply.yml

@@ -38,7 +38,10 @@ tenon_answers: "{{ ansible_play_hosts | map('extract', hostvars, 'tenon_host') |
 # The folder has a file for each node that the role has drained, until the node is ready again.
 tenon_marks: "{{ tenon_folder }}/drained"
 
-tenon_restore_marks: {begun: "{{ tenon_dir }}/restoring", done: "{{ tenon_dir }}/restored"}
+tenon_restore_marks:
+  wanted: "{{ tenon_dir }}/to-restore"
+  begun: "{{ tenon_dir }}/restoring"
+  done: "{{ tenon_dir }}/restored"
 
 # A host's name stands for all its nodes.
 tenon_lost_names: "{{ [tenon_lost] | flatten | join(',') | split(',') | select | list }}"
