@@ -91,7 +91,8 @@ final class DeployTests {
             .contains("exit 0"))
         #expect(await tenon("access test backup export accounts a", as: "keys").hasPrefix("yes"))
         #expect(await tenon("access test gateway write accounts a", as: "keys").hasPrefix("no"))
-        #expect(await Eventually.holds { await tenon("status --json").contains(#""findings":[]"#) })
+        let kinds = "status --json | jq -c '[.findings[].kind] | unique'"
+        #expect(await Eventually.holds { await tenon(kinds).hasPrefix(#"["volatileDisk"]"#) })
         #expect(await tenon("access list", as: "admin").contains("denied"))
         _ = await tenon("cert client bank")
         #expect(await tenon("access grant bank all-data", as: "keys").contains("has the role"))

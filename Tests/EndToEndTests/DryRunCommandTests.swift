@@ -16,7 +16,7 @@ struct DryRunCommandTests {
         ("node drain n3", 2), ("node undrain n2", 0), ("node remove n2", 2), ("node invite n4", 0),
         ("node invite n3 --consent", 2), ("repair pause --for 1h", 0), ("repair resume", 0),
         ("clock accept", 0), ("backup end none", 2), ("access role create r --allow=bank\tread", 0),
-        ("access role create r --allow=bank\tread", 2), ("access grant x r", 0),
+        ("access role create r --allow=bank\twrite", 2), ("access grant x r", 0),
         ("access grant x none", 2), ("access token create x", 0), ("access token revoke x", 0),
         ("access revoke x", 0), ("access revoke admin", 2), ("access role drop r", 0),
         ("audit mode bank writes", 0), ("keyspace hold bank case", 0),

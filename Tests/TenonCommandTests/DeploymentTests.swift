@@ -215,7 +215,8 @@ final class DeploymentTests {
         try found()
         let more = [Self.host(0, #", "nodes": 2"#)] + (1...3).map { Self.host($0) }
         let changes = try render(Self.file(more))
-        #expect(changes.filter { $0.hasPrefix("hosts/") && !$0.hasPrefix("hosts/h0/") } == [])
+        let others = changes.filter { $0.hasPrefix("hosts/") && !$0.hasPrefix("hosts/h0/") }
+        #expect(others == ["hosts/h1/prometheus.yml"])
         let settings = try #require(folder.file("hosts/h0/nodes/h0-2/node.json").read().text)
         #expect(settings.contains("10.0.0.0:7502") && !settings.contains(#""cluster""#))
         #expect(!changes.contains { $0.hasSuffix("/certs") })

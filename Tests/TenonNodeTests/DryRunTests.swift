@@ -21,16 +21,10 @@ struct DryRunTests {
     private func refusal(of order: DirectoryOrder, by name: String, isDryRun: Bool) throws
         -> String?
     {
-        var writer = ByteWriter(appendingTo: Preface.client)
-        writer.frame(.clientHello) { ClientHello(cluster: .none, epoch: .first).encode(to: &$0) }
-        writer.frame(.request, id: RequestID(1)) {
-            Self.request(.direct(order), isDryRun: isDryRun).encode(to: &$0)
-        }
-        let bytes = writer.take()
+        let request = Self.request(.direct(order), isDryRun: isDryRun)
         let credential = cluster.client(.client(name)).credential
         for node in 1...3 {
-            guard case .answer(let answer)? = cluster.sendRaw(bytes, to: node, as: credential)
-            else { break }
+            guard let answer = cluster.ask(node, request, as: credential) else { break }
             cluster.run(for: .milliseconds(300))
             guard case .refusal(let refusal) = answer else { return nil }
             if refusal.reason != .notLeader { return refusal.message }

@@ -45,8 +45,9 @@ struct SuccessorConsentTests {
     }
 
     @Test func `a node with another name takes a lost member's address only with consent`() {
-        cluster.reuse(3)
+        cluster.crash(3)
         cluster.run(for: .seconds(3))
+        cluster.reuse(3)
         #expect(cluster.join(3)?.contains("n3 --consent") == true)
         #expect(refusal(of: .consentToSuccessor(node: "n3"), by: "olga") == nil)
         #expect(cluster.join(3) == nil)
