@@ -19,6 +19,7 @@ struct S3Signature: Sendable {
         // A bucket with Object Lock accepts no file without a checksum.
         if request.method == "PUT" {
             request.headers["x-amz-checksum-sha256"] = Base64.encode(digest)
+            request.headers["x-amz-sdk-checksum-algorithm"] = "SHA256"
         }
         request.headers["x-amz-date"] = stamp
         request.headers["x-amz-content-sha256"] = content
