@@ -112,7 +112,6 @@ class S3(ClusterTest):
         self.addCleanup(tenon, "keyspace", "drop", "vault", "--yes")
         tenon("put", "--keyspace", "vault", "alice", "100")
         tenon("backup", "run", "--to", "s3://locked/main", "--name", "locked", "--once")
-        self.addCleanup(tenon, "backup", "end", "locked")
         # The store's times have whole seconds.
         before = int(time.time()) + 1
         eventually(lambda: time.time() > before + 1)

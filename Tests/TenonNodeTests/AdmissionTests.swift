@@ -115,7 +115,7 @@ import Testing
     }
 
     @Test func `a connection pauses only while it sends nothing but excess`() {
-        #expect(pauses(wait: 900) == Array(repeating: 10, count: 80))
+        #expect(pauses(wait: 900) == Array(repeating: 20, count: 40))
         #expect(pauses(wait: 50) == Array(repeating: 5, count: 160))
         #expect(pauses(otherEvery: 150, wait: 900).isEmpty)
         #expect(pauses(gap: 300, wait: 900).isEmpty)

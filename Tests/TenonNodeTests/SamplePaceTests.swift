@@ -35,15 +35,4 @@ struct SamplePaceTests {
         while pace.take() != nil { samples += 1 }
         #expect(samples < 100)
     }
-
-    @Test func `refusals get every second turn at most`() {
-        var shedding = Shedding()
-        let turns = (0..<4).map { _ in
-            shedding.noteRefusal(now: .zero)
-            return shedding.beginTurn()
-        }
-        #expect(turns == [true, false, true, false])
-        #expect(shedding.beginTurn() == false)
-        #expect(shedding.isActive(now: .zero) && !shedding.isActive(now: .zero + .seconds(1)))
-    }
 }

@@ -24,7 +24,6 @@ package final class RequestGate {
     package let admission: RequestAdmission
     package let meter: RequestMeter
     package let sampler = LoadSampler()
-    package private(set) var shedding = Shedding()
 
     /// Creates a gate without connections.
     package init(_ loop: NodeLoop, access: AccessCheck) {
@@ -170,20 +169,10 @@ package final class RequestGate {
         if let excess { refuse(waiter, excess) } else { reached(.requestQueued) }
         client?.streak.noteExcess(now: now)
         guard let excess else { return .queued }
-        if !excess.isOverRate { shedding.noteRefusal(now: now) }
         if let client, let pause = client.streak.beginPause(wait: excess.wait, now: now) {
             loop.effects.clientsToPause.append((client.id, pause))
         }
         return .refused
-    }
-
-    /// Begins a turn. If the turn should only send refusals, returns the output for the clients.
-    package func beginTurn() -> Effects? {
-        guard shedding.beginTurn() else { return nil }
-        var effects = Effects()
-        effects.clientOutput = clients.takeOutput()
-        loop.wantTurn()
-        return effects
     }
 
     /// Calls `start` with each waiting request whose turn has come, or `refused` if its client no

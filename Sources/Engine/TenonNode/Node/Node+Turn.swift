@@ -25,7 +25,6 @@ extension Node {
     /// 5. `collectOutput`: all records share one log write, and all messages one frame for each
     ///    peer. Heartbeats come here, because they name the groups that have just become idle.
     package func turn(now: Instant, wallTime: WallTime) -> Effects {
-        if let refusals = gate.beginTurn() { return refusals }
         let areRoundsDue = loop.schedule.beginTurn(now: now)
         takeTime(now: now, wallTime: wallTime)
         let isFormed = isFormed

@@ -119,8 +119,7 @@ final class TabletVisits {
         let helpers = workers?.mayHelp(withTablets: visited.count) == true ? workers : nil
         var next = 0
         work = 0
-        let bound = gate.shedding.isActive(now: now) ? max(1, workMax / 8) : workMax
-        while next < visited.count, work < bound {
+        while next < visited.count, work < workMax {
             if let helpers {
                 let group = visited[next...].prefix(TabletWorkers.groupMax)
                 visit(group, with: helpers, in: turn, through: &output)

@@ -7,7 +7,7 @@ import TenonCore
 struct ExcessStreak {
     /// The length of a streak from which the connection pauses. A gap of this length ends it.
     private static let lengthMin = TimeSpan.milliseconds(200)
-    private static let pauseMax = TimeSpan.milliseconds(10)
+    private static let pauseMax = TimeSpan.milliseconds(20)
 
     /// The requests since the last one that could not start.
     private var arrivals = 0

@@ -71,7 +71,8 @@ package final class LoadSampler {
         let keys = choose(from: operation?.auditKeys ?? request.body.auditKeys).filter {
             rights.allows(.read, $0, in: keyspace) || rights.allows(.write, $0, in: keyspace)
         }
-        samples.append((sample, keys.map { $0.compacted() }))
+        // An empty key is only the open start of a range.
+        samples.append((sample, keys.filter { !$0.isEmpty }.map { $0.compacted() }))
     }
 
     /// Returns different keys that follow each other from a random place.

@@ -12,7 +12,7 @@ struct ReadPortion {
         minimum: 4_096, initial: 64 << 10, maximum: 64 << 10)
     /// The frames of a portion from which the next portions are small, and below which large again.
     private static let manyFrames = 512
-    private static let fewFrames = 128
+    private static let fewFrames = 32
     /// The size of a portion from which more input may wait in the socket.
     private static let manyBytes = 32 << 10
 
