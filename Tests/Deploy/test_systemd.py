@@ -197,6 +197,7 @@ class Members(SiteTest):
         site.file["backup"]["hosts"] = ["h5", "h7"]
         self.assert_refused(PACKAGE, "-e tenon_remove=h3")
         site.play(f"{PACKAGE} -e tenon_remove=h3")
+        site.tenon("backup end h3")
         self.assert_healthy("h1", "h2", "h4", "h5", "h6", "h6-2", "h7")
 
         # A founder loses its whole disk, and a later member only its data.
