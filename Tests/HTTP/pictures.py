@@ -19,6 +19,7 @@ def take_all(browser):
         browser.look(look)
         for screen in SCREENS:
             browser.show(screen)
+            eventually(lambda: "Asking the nodes" not in browser.text)
             if look == "light" or screen == "overview":
                 browser.take(ROOT / f"Docs/Images/console-{screen}{'' if look == 'light' else '-' + look}.png")
             if REVIEW:
